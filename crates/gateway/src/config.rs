@@ -40,7 +40,7 @@ use antiphon_identity::{UriRules, vault::VaultConfig};
 
 pub(crate) use certificates::UsedCertificate;
 pub use policy::{ReadPolicy, check_policy, policy, policy_for, policy_text, require_policy};
-pub(crate) use reloadable::changes;
+pub use reloadable::changes;
 pub use selectors::{CallerIds, complete_caller, unmatched_caller};
 
 use crate::{

@@ -28,7 +28,7 @@ pub enum Command {
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
-    /// Copy renewed certificates for a gateway that `config new --peer` has installed
+    /// Copy renewed certificates for a gateway that `config new --install` has installed
     CopyCertificates(copy::Args),
 }
 
@@ -38,7 +38,7 @@ pub enum Command {
 /// invalid file is not an error: all files are checked, and then the result is [`Exit::Usage`].
 pub fn run(command: Command) -> Result<Exit, Failure> {
     match command {
-        Command::New(args) => installer::run(*args),
+        Command::New(args) => installer::run(&args),
         Command::CopyCertificates(args) => copy::run(&args),
         Command::Check { files } => {
             let read: Vec<Option<Config>> =

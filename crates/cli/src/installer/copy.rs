@@ -1,13 +1,21 @@
-//! `antiphon config copy-certificates`: keeps the gateway's copies of the files of Puppet's agent up
+//! `antiphon config copy-certificates`: keeps the gateway's copies of its certificate files up
 //! to date. The gateway's user cannot read the originals, and Puppet would undo a change of their mode.
 
-use std::{path::PathBuf, thread::sleep, time::Duration};
+use std::{
+    collections::BTreeSet,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    thread::sleep,
+    time::Duration,
+};
 
-use antiphon_identity::{CredentialFiles, Credentials, KeyAccess, Purpose, UnixTime};
+use antiphon_identity::{
+    CredentialFiles, Credentials, IdentityError, KeyAccess, Purpose, UnixTime,
+};
 use anyhow::{Context, anyhow};
 use serde::{Deserialize, Serialize};
 
-use super::folder::{self, Folder, Role};
+use super::folder::{self, FileCopy, Folder, Role};
 use crate::{
     Exit, Failure,
     output::{human, screen::message},
@@ -32,6 +40,9 @@ pub(crate) struct Sources {
     pub(crate) key: PathBuf,
     pub(crate) ca: PathBuf,
     pub(crate) crl: Option<PathBuf>,
+    /// For an installation without `--peer`: the users who then owned the files and the folders above
+    /// them. The operator may delete such originals, or replace their copies by hand.
+    pub(crate) owners: Option<BTreeSet<u32>>,
 }
 
 /// Copies the files once, or until the gateway is configured in another way.
@@ -62,20 +73,60 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         }
         sleep(PERIOD);
     }
-    message("nothing to copy: this gateway was not installed with antiphon config new --peer");
+    message("nothing to copy: this gateway was not installed with antiphon config new --install");
     Ok(Exit::Good)
 }
 
+/// Returns each copy on this machine that lacks a change of its original, and that original. Returns
+/// none for other users than root, who cannot compare the files.
+#[must_use]
+pub fn stale_copies() -> Vec<(PathBuf, PathBuf)> {
+    let Ok(folder) = Folder::of_service() else { return Vec::new() };
+    let Ok(Some(sources)) = folder.load::<Sources>(folder::SOURCES) else { return Vec::new() };
+    let stale = sources
+        .newest(&folder)
+        .files()
+        .into_iter()
+        .filter(|file| file.read().is_ok_and(|content| is_stale(&folder, file, &content)));
+    stale.map(|file| (folder.file(&file.name), file.original)).collect()
+}
+
+fn is_stale(folder: &Folder, file: &FileCopy, content: &[u8]) -> bool {
+    !folder.file(&file.name).exists() || folder.differs(&file.name, content, file.role)
+}
+
 impl Sources {
-    /// Returns the name of each copy, with its original. The CRL is the last, because it may revoke
-    /// the previous certificate.
-    pub(crate) fn files(&self) -> Vec<(&'static str, &PathBuf, Role)> {
+    /// Returns sources that are the copies themselves, so that there is nothing to follow yet.
+    pub(crate) fn in_place(folder: &Folder) -> Self {
+        Self {
+            certificate: folder.file(folder::CERTIFICATE),
+            key: folder.file(folder::KEY),
+            ca: folder.file(folder::CA),
+            crl: None,
+            owners: Some(BTreeSet::new()),
+        }
+    }
+
+    /// Follows a file that the operator has named, if it is the gateway's certificate, key or CA.
+    pub(crate) fn follow(&mut self, file: &FileCopy) {
+        let original = match file.name.as_str() {
+            folder::CERTIFICATE => &mut self.certificate,
+            folder::KEY => &mut self.key,
+            folder::CA => &mut self.ca,
+            _ => return,
+        };
+        original.clone_from(&file.original);
+        self.owners.get_or_insert_default().extend(owners(original));
+    }
+
+    /// Returns the files to copy. The CRL is the last, because it may revoke the previous certificate.
+    pub(crate) fn files(&self) -> Vec<FileCopy> {
         let mut files = vec![
-            (folder::CA, &self.ca, Role::Ca),
-            (folder::KEY, &self.key, Role::Key),
-            (folder::CERTIFICATE, &self.certificate, Role::Certificate),
+            FileCopy::new(folder::CA, &self.ca, Role::Ca),
+            FileCopy::new(folder::KEY, &self.key, Role::Key),
+            FileCopy::new(folder::CERTIFICATE, &self.certificate, Role::Certificate),
         ];
-        files.extend(self.crl.iter().map(|crl| (folder::CRL, crl, Role::Public)));
+        files.extend(self.crl.iter().map(|crl| FileCopy::new(folder::CRL, crl, Role::Crl)));
         files
     }
 
@@ -95,32 +146,93 @@ impl Sources {
 
     /// Copies the originals if they are valid, so that a gateway can always start with its copies.
     /// Returns the names of the files that have changed.
-    pub(crate) fn copy_to(&self, folder: &Folder) -> Result<Vec<&'static str>, Failure> {
-        // Operators delete the CRL to make the agent fetch a new one. That must not stop a renewal.
-        let present = Self { crl: self.crl.clone().filter(|crl| crl.exists()), ..self.clone() };
-        let contents = present.read()?;
-        let files = || present.files().into_iter().zip(&contents);
-        let is_current = files().all(|((name, _, role), content)| {
-            folder.file(name).exists() && !folder.differs(name, content, role)
-        });
-        if !is_current {
-            present.load()?;
-            if present.read()? != contents {
+    pub(crate) fn copy_to(&self, folder: &Folder) -> Result<Vec<String>, Failure> {
+        let newest = self.newest(folder);
+        let mut files = newest.files();
+        files.retain(|file| file.original != folder.file(&file.name));
+        files.iter().try_for_each(|file| self.require_known_owners(&file.original))?;
+        let contents = read_all(&files)?;
+        if files.iter().zip(&contents).any(|(file, content)| is_stale(folder, file, content)) {
+            newest.require_usable(folder)?;
+            if read_all(&files)? != contents {
                 return Err(Failure::problem(anyhow!("the files changed while they were read")));
             }
         }
-        let mut copied = Vec::new();
-        for ((name, _, role), content) in files() {
-            if folder.put(name, content, role)? {
-                copied.push(name);
-            }
-        }
-        Ok(copied)
+        put_all(folder, &files, &contents)
     }
 
-    fn read(&self) -> Result<Vec<Vec<u8>>, Failure> {
-        self.files().into_iter().map(|(_, file, _)| folder::read(file)).collect()
+    /// Returns the files that the gateway should use now.
+    fn newest(&self, folder: &Folder) -> Self {
+        let choose = |original: &PathBuf, name| {
+            let copy = folder.file(name);
+            if self.owners.is_some() && changed_at(original) < changed_at(&copy) {
+                copy
+            } else {
+                original.clone()
+            }
+        };
+        Self {
+            certificate: choose(&self.certificate, folder::CERTIFICATE),
+            key: choose(&self.key, folder::KEY),
+            ca: choose(&self.ca, folder::CA),
+            // Operators delete the CRL to make the agent fetch a new one. That must not stop a renewal.
+            crl: self.crl.clone().filter(|crl| crl.exists()),
+            owners: self.owners.clone(),
+        }
     }
+
+    fn require_usable(&self, folder: &Folder) -> Result<(), Failure> {
+        let Err(failure) = self.load() else { return Ok(()) };
+        let is_untrusted = |failure: &Failure| {
+            matches!(failure.error.downcast_ref(), Some(IdentityError::Untrusted { .. }))
+        };
+        // With a list of regions, the file of CAs may contain only that of the broker.
+        let was_untrusted = Self::in_place(folder).load().is_err_and(|old| is_untrusted(&old));
+        if is_untrusted(&failure) && was_untrusted { Ok(()) } else { Err(failure) }
+    }
+
+    /// Fails if another user has put a file in the place of a deleted original, such as below `/tmp`.
+    fn require_known_owners(&self, original: &Path) -> Result<(), Failure> {
+        let Some(known) = &self.owners else { return Ok(()) };
+        match owners(original).find(|user| !known.contains(user)) {
+            None => Ok(()),
+            Some(user) => Err(Failure::problem(anyhow!(
+                "{}, or a folder above it, now belongs to user {user}: if you trust the file, name \
+                 it again in antiphon config new --install",
+                original.display()
+            ))),
+        }
+    }
+}
+
+/// Returns the owners of a file, of the folders above it, and of the targets of links among them.
+fn owners(file: &Path) -> impl Iterator<Item = u32> {
+    let found = file.ancestors().flat_map(|path| [path.symlink_metadata(), path.metadata()]);
+    found.flatten().map(|found| found.uid())
+}
+
+/// Returns the time of a file's last change, which `cp -p` cannot set back; `None` if it is missing.
+fn changed_at(file: &Path) -> Option<(i64, i64)> {
+    file.metadata().ok().map(|found| (found.ctime(), found.ctime_nsec()))
+}
+
+pub(crate) fn read_all(files: &[FileCopy]) -> Result<Vec<Vec<u8>>, Failure> {
+    files.iter().map(FileCopy::read).collect()
+}
+
+/// Writes the copies, and returns the names of those that have changed.
+pub(crate) fn put_all(
+    folder: &Folder,
+    files: &[FileCopy],
+    contents: &[Vec<u8>],
+) -> Result<Vec<String>, Failure> {
+    let mut changed = Vec::new();
+    for (file, content) in files.iter().zip(contents) {
+        if folder.put(&file.name, content, file.role)? {
+            changed.push(file.name.clone());
+        }
+    }
+    Ok(changed)
 }
 
 #[cfg(test)]
@@ -140,7 +252,7 @@ mod tests {
             authority.write("agent", &Subject::host("broker").with_serial(7));
         let crl = authority.folder().join("crl.pem");
         fs::write(&crl, authority.crl(&[], false)).unwrap();
-        let sources = Sources { certificate, key, ca, crl: Some(crl.clone()) };
+        let sources = Sources { certificate, key, ca, crl: Some(crl.clone()), owners: None };
         assert_eq!(sources.copy_to(&folder).unwrap().len(), 4);
         assert!(sources.copy_to(&folder).unwrap().is_empty());
 

@@ -1,13 +1,15 @@
 //! The folder from which the service of the packages reads its configuration and its certificates.
 
 use std::{
+    fmt::Display,
     fs::{self, Metadata, Permissions},
     io::{self, ErrorKind, Write},
     os::unix::fs::{MetadataExt, PermissionsExt, fchown},
     path::{Path, PathBuf},
 };
 
-use antiphon_identity::{contains_private_key, only_certificates};
+use antiphon_identity::{contains_private_key, only_certificates, only_crls};
+use antiphon_text::{FileKind, read_bytes};
 use anyhow::anyhow;
 use rustix::process::{getegid, geteuid};
 use serde::{Serialize, de::DeserializeOwned};
@@ -23,6 +25,13 @@ pub(crate) const CA: &str = "ca.pem";
 pub(crate) const CRL: &str = "crl.pem";
 pub(crate) const VOUCH_CERTIFICATE: &str = "vouch.pem";
 pub(crate) const VOUCH_KEY: &str = "vouch-key.pem";
+/// The files of `--own-certificate`, which take the place of the agent's as the originals.
+pub(crate) const OWN_CERTIFICATE: &str = "own.pem";
+pub(crate) const OWN_KEY: &str = "own-key.pem";
+/// The copy of the file of `--join`.
+pub(crate) const LIST: &str = "regions.list";
+/// The copy of a configuration that `--force` has replaced.
+pub(crate) const BACKUP: &str = "gateway.toml.old";
 /// The paths from which renewed certificates are copied.
 pub(crate) const SOURCES: &str = "sources.toml";
 /// The options and the result of the last `config new --peer`.
@@ -51,6 +60,7 @@ struct Access {
 enum Readers {
     All,
     Service,
+    Root,
 }
 
 /// The purpose of a file that is copied.
@@ -59,8 +69,31 @@ pub(crate) enum Role {
     Certificate,
     Key,
     Ca,
-    /// A file without secrets, such as a configuration or a CRL.
+    Crl,
+    /// A key from which root makes the service's copy, so the service must not be able to change it.
+    OriginalKey,
+    /// A file without secrets, such as a configuration.
     Public,
+}
+
+/// A file to copy into the folder.
+#[derive(Clone)]
+pub(crate) struct FileCopy {
+    pub(crate) name: String,
+    pub(crate) original: PathBuf,
+    pub(crate) role: Role,
+}
+
+impl FileCopy {
+    pub(crate) fn new(name: &str, original: &Path, role: Role) -> Self {
+        Self { name: name.to_owned(), original: original.to_owned(), role }
+    }
+
+    /// Reads the original.
+    pub(crate) fn read(&self) -> Result<Vec<u8>, Failure> {
+        let kind = if self.name == LIST { FileKind::Data } else { FileKind::Certificates };
+        read_as(&self.original, kind)
+    }
 }
 
 impl Folder {
@@ -91,10 +124,10 @@ impl Folder {
     pub(crate) fn put(&self, name: &str, content: &[u8], role: Role) -> Result<bool, Failure> {
         let file = self.file(name);
         let (content, readers) = role.copy(content.to_vec());
+        let of_root = |mode| Access { uid: geteuid().as_raw(), gid: getegid().as_raw(), mode };
         let access = match readers {
-            Readers::All => {
-                Access { uid: geteuid().as_raw(), gid: getegid().as_raw(), mode: 0o644 }
-            }
+            Readers::All => of_root(0o644),
+            Readers::Root => of_root(0o600),
             Readers::Service => self.private,
         };
         let has_access =
@@ -114,6 +147,16 @@ impl Folder {
             replace(&target, content.as_bytes(), Access::of(&fs::metadata(&target)?))
         };
         edit().map_err(|error| failed("write", &file, &error))
+    }
+
+    /// Copies the configuration to [`BACKUP`], with its owner and its mode.
+    pub(crate) fn back_up(&self) -> Result<(), Failure> {
+        let file = self.file(CONFIG);
+        let content = read(&file)?;
+        let backup = self.file(BACKUP);
+        fs::metadata(&file)
+            .and_then(|found| replace(&backup, &content, Access::of(&found)))
+            .map_err(|error| failed("write", &backup, &error))
     }
 
     /// Deletes a file if it exists.
@@ -167,15 +210,30 @@ impl Role {
     /// Returns the content of the copy of a file, and who may read it.
     fn copy(self, content: Vec<u8>) -> (Vec<u8>, Readers) {
         match (self, contains_private_key(&content)) {
-            (Self::Certificate | Self::Ca, false) | (Self::Public, _) => (content, Readers::All),
+            (Self::Certificate | Self::Ca | Self::Crl, false) | (Self::Public, _) => {
+                (content, Readers::All)
+            }
             // The key stays in the certificate's file, because a renewal will put it there again.
             (Self::Certificate, true) | (Self::Key, _) => (content, Readers::Service),
+            (Self::OriginalKey, _) => (content, Readers::Root),
             // This may be the key of the CA, which the service must not have.
+            (Self::Crl, true) => {
+                (only_crls(&content).unwrap_or_default().into_bytes(), Readers::All)
+            }
             (Self::Ca, true) => {
                 (only_certificates(&content).unwrap_or_default().into_bytes(), Readers::All)
             }
         }
     }
+}
+
+/// Returns the name of the file with another region's CAs.
+pub(crate) fn ca_name(region: impl Display) -> String {
+    format!("{region}-ca.pem")
+}
+
+pub(crate) fn crl_name(region: impl Display) -> String {
+    format!("{region}-crl.pem")
 }
 
 /// Fails if another user can change a file or folder, and so choose which keys root copies.
@@ -195,7 +253,7 @@ pub(crate) fn require_root() -> Result<(), Failure> {
     if geteuid().is_root() {
         return Ok(());
     }
-    Err(Failure::usage(anyhow!("run this command as root: it reads the key of Puppet's agent")))
+    Err(Failure::usage(anyhow!("run this command as root: it copies keys for the gateway's user")))
 }
 
 fn has_content(file: &Path, content: &[u8]) -> io::Result<bool> {
@@ -216,7 +274,12 @@ fn replace(file: &Path, content: &[u8], access: Access) -> io::Result<()> {
 }
 
 pub(crate) fn read(file: &Path) -> Result<Vec<u8>, Failure> {
-    fs::read(file).map_err(|error| failed("read", file, &error))
+    read_as(file, FileKind::Certificates)
+}
+
+/// Reads a file, unless it is larger than a gateway accepts for its kind.
+pub(crate) fn read_as(file: &Path, kind: FileKind) -> Result<Vec<u8>, Failure> {
+    read_bytes(file, kind).map_err(|error| failed("read", file, &error))
 }
 
 pub(crate) fn failed(action: &str, file: &Path, error: &io::Error) -> Failure {

@@ -62,7 +62,7 @@ const RELOADABLE: &[&str] = &[
 ];
 
 /// Returns the keys whose values differ between two texts, or `None` if one is not valid TOML.
-pub(crate) fn changes(before: &str, after: &str) -> Option<Vec<KeyChange>> {
+pub fn changes(before: &str, after: &str) -> Option<Vec<KeyChange>> {
     let (before, after) = (values(before)?, values(after)?);
     let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let changed = keys.into_iter().filter(|key| before.get(*key) != after.get(*key));

@@ -16,6 +16,7 @@ use antiphon_admin::{
 };
 use antiphon_identity::{
     Credentials, Revocation, TrustBundle, UnixTime,
+    puppet_ca::GATEWAY_SUFFIX,
     vault::{Enrolment, VaultConfig},
 };
 
@@ -59,7 +60,10 @@ fn named_hosts(config: &Config) -> Vec<String> {
         return Vec::new();
     }
     let names = config.naming.names.get(&config.region).into_iter().flatten();
-    names.filter(|name| !name.contains('*')).cloned().collect()
+    // A host whose gateway has a certificate of its own is listed under both names, but counts once.
+    let has_longer_name =
+        |host: &str| names.clone().any(|name| name.strip_suffix(GATEWAY_SUFFIX) == Some(host));
+    names.clone().filter(|name| !name.contains('*') && !has_longer_name(name)).cloned().collect()
 }
 
 /// Collects the CAs and keys at the time `now`. If the file with the broker's CAs cannot be

@@ -98,7 +98,7 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     } else {
         message(
             "Brokers and nodes still accept revoked certificates. For what remains to be done, see \
-             docs/regions.md#shut-out-a-stolen-gateway and #shut-out-a-user",
+             docs/regions.md#shut-out-a-stolen-gateway and docs/choria.md#shut-out-a-user",
         );
     }
     Ok(changed.exit)

@@ -3,19 +3,23 @@
 
 use toml_edit::{Array, ArrayOfTables, Item, Table, TableLike, Value};
 
+use crate::installer::document::{forget_positions, set, texts};
+
+/// The key with the patterns of which a vouched caller must match one.
+const ALLOW_KEY: &str = "allow";
 /// The key that identifies an entry of `[[vouch.callers]]`, the only list of tables that is generated.
 const ENTRY_KEY: &str = "from";
 
 /// The generated content of the last run and of this one.
 #[derive(Clone, Copy)]
-pub(super) struct Change<T> {
-    pub(super) old: T,
-    pub(super) new: T,
+pub(crate) struct Change<T> {
+    pub(crate) old: T,
+    pub(crate) new: T,
 }
 
 /// Applies a change to a table of the file. Returns the keys whose change was left out, because the
 /// operator has edited them.
-pub(super) fn merge(file: &mut dyn TableLike, change: Change<&dyn TableLike>) -> Vec<String> {
+pub(crate) fn merge(file: &mut dyn TableLike, change: Change<&dyn TableLike>) -> Vec<String> {
     let removed = change.old.iter().filter(|(key, _)| !change.new.contains_key(key));
     let mut conflicts = Vec::new();
     for (key, _) in change.new.iter().chain(removed) {
@@ -24,7 +28,10 @@ pub(super) fn merge(file: &mut dyn TableLike, change: Change<&dyn TableLike>) ->
         if is_same(old, new) || is_same(file.get(key), new) {
             continue;
         }
-        if let (Some(current), Some(new)) = (file.get_mut(key), new)
+        if key == ALLOW_KEY && is_narrowed(file.get(key), old) {
+            // A further pattern would admit callers whom the operator has excluded.
+            conflicts.push(key.to_owned());
+        } else if let (Some(current), Some(new)) = (file.get_mut(key), new)
             && let Some(inner) = merge_parts(current, old, new)
         {
             conflicts.extend(inner.iter().map(|inner| format!("{key}.{inner}")));
@@ -35,6 +42,12 @@ pub(super) fn merge(file: &mut dyn TableLike, change: Change<&dyn TableLike>) ->
         }
     }
     conflicts
+}
+
+/// Returns true if the operator has written a list that is not just an extension of the generated one.
+fn is_narrowed(current: Option<&Item>, old: Option<&Item>) -> bool {
+    let patterns = texts(current);
+    current.is_some() && (old.is_none() || texts(old).iter().any(|old| !patterns.contains(old)))
 }
 
 /// Merges a table or a list part by part. Returns `None` for other values.
@@ -78,7 +91,14 @@ fn merge_entries(entries: &mut ArrayOfTables, change: Change<&ArrayOfTables>) ->
     for new in change.new {
         let matches = |entry: &Table| is_same(entry.get(ENTRY_KEY), new.get(ENTRY_KEY));
         let old = change.old.iter().find(|entry| matches(entry));
-        let index = entries.iter().position(matches);
+        // The operator may have added entries for the same region, such as one for Foreman.
+        let edits = |entry: &Table| {
+            let generated = old.unwrap_or(new);
+            let is_edited = |key: &str| !is_same(entry.get(key), generated.get(key));
+            (is_edited("callers"), generated.iter().filter(|(key, _)| is_edited(key)).count())
+        };
+        let candidates = entries.iter().enumerate().filter(|(_, entry)| matches(entry));
+        let index = candidates.min_by_key(|(_, entry)| edits(entry)).map(|(index, _)| index);
         match (index.and_then(|index| entries.get_mut(index)), old) {
             (Some(entry), _) => {
                 conflicts.extend(merge(entry, Change { old: old.unwrap_or(&empty), new }))
@@ -93,37 +113,6 @@ fn merge_entries(entries: &mut ArrayOfTables, change: Change<&ArrayOfTables>) ->
         }
     }
     conflicts
-}
-
-/// Sets or removes a key. The comments around an existing value stay.
-pub(super) fn set(table: &mut dyn TableLike, key: &str, new: Option<&Item>) {
-    let Some(mut new) = new.cloned() else {
-        table.remove(key);
-        return;
-    };
-    tables_in(&mut new).into_iter().for_each(forget_positions);
-    let Some(current) = table.get_mut(key) else {
-        table.insert(key, new);
-        return;
-    };
-    if let (Some(current), Some(new)) = (current.as_value(), new.as_value_mut()) {
-        *new.decor_mut() = current.decor().clone();
-    }
-    *current = new;
-}
-
-/// Makes a table follow its predecessor in the file, in place of its position in the generated text.
-fn forget_positions(table: &mut Table) {
-    table.set_position(None);
-    table.iter_mut().flat_map(|(_, item)| tables_in(item)).for_each(forget_positions);
-}
-
-fn tables_in(item: &mut Item) -> Vec<&mut Table> {
-    match item {
-        Item::Table(table) => vec![table],
-        Item::ArrayOfTables(entries) => entries.iter_mut().collect(),
-        Item::None | Item::Value(_) => Vec::new(),
-    }
 }
 
 /// Returns true if two items have the same value, however they are written.

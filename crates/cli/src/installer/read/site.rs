@@ -11,14 +11,16 @@ use antiphon_identity::{Credentials, TrustBundle};
 
 use super::{
     choria::Choria,
-    options::Options,
     puppet::Puppet,
-    siblings::{self, Certnames, Probe},
-    stop,
+    siblings::{self, Probe},
 };
 use crate::{
     Failure,
-    installer::copy::Sources,
+    installer::{
+        copy::Sources,
+        record::{Certnames, Options},
+        stop,
+    },
     output::{screen::message, text::clean_line},
 };
 
@@ -27,28 +29,31 @@ const FILE_OPTIONS: &str = "--certificate, --key and --ca";
 
 /// A value, and the option or setting that it comes from.
 #[derive(Clone)]
-pub(super) struct Found<T> {
-    pub(super) value: T,
-    pub(super) source: String,
+pub(crate) struct Found<T> {
+    pub(crate) value: T,
+    pub(crate) source: String,
 }
 
 /// This machine and its cluster.
-pub(super) struct Site {
-    pub(super) choria: Choria,
-    pub(super) puppet: Puppet,
+pub(crate) struct Site {
+    pub(crate) choria: Choria,
+    pub(crate) puppet: Puppet,
     /// The name in this machine's certificate.
-    pub(super) host: String,
-    pub(super) sources: Sources,
-    pub(super) servers: Vec<String>,
+    pub(crate) host: String,
+    /// The other DNS names in that certificate.
+    pub(crate) aliases: Vec<String>,
+    /// The files of Puppet's agent.
+    pub(crate) sources: Sources,
+    pub(crate) servers: Vec<String>,
     /// The names in the certificates of the other machines.
-    pub(super) siblings: BTreeSet<String>,
-    pub(super) certnames: Certnames,
-    pub(super) collectives: Vec<String>,
-    pub(super) monitors: Vec<String>,
+    pub(crate) siblings: BTreeSet<String>,
+    pub(crate) certnames: Certnames,
+    pub(crate) collectives: Vec<String>,
+    pub(crate) monitors: Vec<String>,
 }
 
 impl<T> Found<T> {
-    pub(super) fn new(value: T, source: impl Display) -> Self {
+    pub(crate) fn new(value: T, source: impl Display) -> Self {
         Self { value, source: source.to_string() }
     }
 }
@@ -63,13 +68,13 @@ impl Found<Vec<String>> {
 }
 
 /// Prints a value with its source.
-pub(super) fn show(label: &str, value: impl Display, source: &str) {
+pub(crate) fn show(label: &str, value: impl Display, source: &str) {
     message(clean_line(&format!("{label:<12} {value}  ({source})")));
 }
 
 impl Site {
     /// Finds and prints the values. `known` contains the siblings that the last run has found.
-    pub(super) async fn find(
+    pub(crate) async fn find(
         choria: Choria,
         options: &Options,
         known: &Certnames,
@@ -95,16 +100,16 @@ impl Site {
         let mut source = "--sibling".to_owned();
         if options.siblings.is_empty() {
             let mut hosts = siblings::hosts(&choria.broker, &host).await?;
-            hosts.value.remove(&host);
+            hosts.value.retain(|other| *other != host && !options.removed.contains(other));
             let trust = TrustBundle::from_file(&sources.ca).map_err(Failure::usage)?;
             let probe = Probe { own: &own, trust, client_port: port.value };
             certnames = probe.certnames(&hosts, known).await?;
             source = hosts.source;
         }
         let mut siblings: BTreeSet<_> =
-            certnames.values().chain(&options.siblings).cloned().collect();
+            certnames.values().chain(options.named_siblings()).cloned().collect();
         // An alias may have led to this machine.
-        siblings.retain(|name| !has_name(&own, name));
+        siblings.retain(|name| !has_name(&own, name) && !options.removed.contains(name));
         Found::new(Vec::from_iter(siblings.clone()), source).shown("siblings");
 
         let collectives = match options.collectives.clone() {
@@ -118,7 +123,10 @@ impl Site {
             None => monitors(&choria, &host, &siblings)?,
         };
         let monitors = monitors.shown("monitors");
+        let mut aliases = own.leaf().dns_names.clone();
+        aliases.retain(|name| !name.eq_ignore_ascii_case(&host));
         Ok(Self {
+            aliases,
             choria,
             puppet,
             host,
@@ -132,7 +140,7 @@ impl Site {
     }
 
     /// Returns the names of all machines of the cluster.
-    pub(super) fn hosts(&self) -> BTreeSet<&str> {
+    pub(crate) fn hosts(&self) -> BTreeSet<&str> {
         self.siblings.iter().chain([&self.host]).map(String::as_str).collect()
     }
 }
@@ -219,7 +227,7 @@ impl Locator<'_> {
         };
         let shown = crl.value.as_ref().map(|file| file.display().to_string());
         show("crl", shown.as_deref().unwrap_or("none"), &crl.source);
-        Ok(Sources { certificate, key, ca, crl: crl.value })
+        Ok(Sources { certificate, key, ca, crl: crl.value, owners: None })
     }
 
     /// Finds and prints a file. `name` is that of its option, and of its setting for Choria's

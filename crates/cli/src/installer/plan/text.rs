@@ -6,11 +6,11 @@ use antiphon_admin::regions::{Signers, Unlisted};
 use antiphon_broker::ServerUrl;
 use toml::Value;
 
-use super::answers::Answers;
+use crate::installer::read::answers::Answers;
 
 impl Answers {
     /// Returns the text of the file.
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let Self { fabric, region, gateway, .. } = self;
         let tls = format!(
             "tls = {{ certificate = {}, key = {}, ca = {} }}",
@@ -70,8 +70,7 @@ impl Answers {
              listen = {admin}\n\
              \n\
              # Carry messages between other regions:\n\
-             # [transit]\n\
-             # allow = true\n\
+             {transit}\n\
              \n\
              # Restrict which requests may pass:\n\
              # [policy]\n\
@@ -81,6 +80,10 @@ impl Answers {
             gateway_quoted = quoted(gateway),
             observe = if self.observe { "observe = true" } else { "# observe = true" },
             teams = if self.separate_teams { "" } else { "# " },
+            transit = match self.transit {
+                Some(allow) => format!("[transit]\nallow = {allow}"),
+                None => "# [transit]\n# allow = true".to_owned(),
+            },
             servers = list(&self.broker),
             monitors = list(&self.monitors),
             broker_tls = if speaks_tls { tls.clone() } else { format!("# {tls}") },
@@ -90,7 +93,7 @@ impl Answers {
             peers = if self.hubs.is_empty() {
                 String::new()
             } else {
-                format!("peers = {}\n", list(&self.hubs))
+                format!("site = true\npeers = {}\n", list(&self.hubs))
             },
             seeds_purpose = if !self.hubs.is_empty() {
                 "All gateways of the hub, and no others."
@@ -154,11 +157,11 @@ pub(crate) fn regions_section(file: &Path, signers: &[Signers], unlisted: Unlist
     )
 }
 
-pub(super) fn quoted(value: impl Display) -> String {
+pub(crate) fn quoted(value: impl Display) -> String {
     Value::String(value.to_string()).to_string()
 }
 
-pub(super) fn list(values: impl IntoIterator<Item: Display>) -> String {
+pub(crate) fn list(values: impl IntoIterator<Item: Display>) -> String {
     let values: Vec<String> = values.into_iter().map(quoted).collect();
     format!("[{}]", values.join(", "))
 }

@@ -1,21 +1,19 @@
-//! The text of the configuration, before the operator's edits.
+//! The text of the configuration for `--peer`, before the operator's edits.
+
+use std::collections::BTreeSet;
 
 use antiphon_gateway::config::ADMIN_FOLDER_DEFAULT;
 use antiphon_https::tcp::loopback;
 
-use super::{
-    super::{
-        answers::http_port,
-        text::{list, quoted},
-    },
-    peer_ca::{PeerCa, ca_name, crl_name},
-    plan::Plan,
+use super::text::{list, quoted};
+use crate::installer::{
+    folder::{CA, CERTIFICATE, CRL, KEY, VOUCH_CERTIFICATE, VOUCH_KEY, ca_name, crl_name},
+    read::{answers::http_port, peer_ca::PeerCa, peering::Peering},
 };
-use crate::installer::folder::{CA, CERTIFICATE, CRL, KEY, VOUCH_CERTIFICATE, VOUCH_KEY};
 
-impl Plan<'_> {
+impl Peering {
     /// Returns the text of a new file.
-    pub(super) fn generated(&self) -> String {
+    pub(crate) fn generated(&self) -> String {
         let Self { region, gateway, site, options, .. } = self;
         let tls = format!(r#"certificate = "{CERTIFICATE}", key = "{KEY}", ca = "{CA}""#);
         let servers: Vec<_> = site.servers.iter().filter_map(|url| url.parse().ok()).collect();
@@ -74,7 +72,7 @@ listen = "unix:{ADMIN_FOLDER_DEFAULT}/{gateway}.sock"
         )
     }
 
-    pub(super) fn link_crls(&self) -> Vec<String> {
+    pub(crate) fn link_crls(&self) -> Vec<String> {
         if self.options.no_crl {
             return Vec::new();
         }
@@ -92,11 +90,13 @@ listen = "unix:{ADMIN_FOLDER_DEFAULT}/{gateway}.sock"
              [identity.names]\n\
              {} = {}\n",
             self.region,
-            list(self.site.hosts())
+            self.certnames(self.site.hosts())
         );
         for (region, gateways) in &self.options.peers {
-            text +=
-                &format!("{region} = {}\n", list(gateways.iter().map(|gateway| gateway.host())));
+            text += &format!(
+                "{region} = {}\n",
+                self.certnames(gateways.iter().map(|gateway| gateway.host()))
+            );
         }
         if self.peer_cas.is_empty() {
             return text;
@@ -109,6 +109,14 @@ listen = "unix:{ADMIN_FOLDER_DEFAULT}/{gateway}.sock"
             text += &format!("{region} = {}\n", quoted(file));
         }
         text
+    }
+
+    /// Returns the list of the names that admit these hosts. The agent's name stays beside that of a
+    /// gateway's own certificate, because links and halts from before the switch still use it.
+    fn certnames<'a>(&self, hosts: impl IntoIterator<Item = &'a str>) -> String {
+        let names =
+            hosts.into_iter().flat_map(|host| [host.to_owned(), self.options.certname(host)]);
+        list(names.collect::<BTreeSet<_>>())
     }
 
     fn federation_section(&self) -> String {
@@ -155,6 +163,11 @@ ca = "{CA}"
         } else {
             "{id}".to_owned()
         };
+        // Nodes skip their whitelist for a privileged signature, so the gateway has to apply it.
+        let whitelist =
+            self.site.choria.allowed_users().filter(|_| self.options.whitelisted.contains(region));
+        let allow =
+            whitelist.map(|found| format!("allow = {}\n", list(found.value))).unwrap_or_default();
         format!(
             r#"
 [[vouch.callers]]
@@ -162,7 +175,7 @@ from = ["{region}"]
 ca = "{ca}"
 crl = {crl}
 callers = ["choria=*.mcollective"]
-as = "{name}"
+{allow}as = "{name}"
 "#,
             ca = ca_name(region),
             crl = list(crl.iter().map(|_| crl_name(region))),

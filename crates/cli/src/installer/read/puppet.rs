@@ -7,8 +7,8 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::{site::Found, stop};
-use crate::{Failure, output::text::clean_line};
+use super::site::Found;
+use crate::{Failure, installer::stop, output::text::clean_line};
 
 /// The places of the program. Under `sudo`, that of Puppet's own packages is not in the path.
 const PROGRAMS: [&str; 2] = ["puppet", "/opt/puppetlabs/bin/puppet"];
@@ -17,13 +17,13 @@ const SETTINGS: [&str; 6] = ["certname", "ssldir", "server", "server_list", "ca_
 
 /// Puppet's settings, which are read when the first one is needed.
 #[derive(Default)]
-pub(super) struct Puppet {
+pub(crate) struct Puppet {
     settings: OnceCell<Result<BTreeMap<String, String>, String>>,
 }
 
 impl Puppet {
     /// Returns a setting. The error advises `options`, which make the setting unnecessary.
-    pub(super) fn setting(&self, name: &str, options: &str) -> Result<Found<String>, Failure> {
+    pub(crate) fn setting(&self, name: &str, options: &str) -> Result<Found<String>, Failure> {
         let failed = |reason: &str| {
             stop(format_args!("cannot ask Puppet for its {name}: {reason}: give {options}"))
         };

@@ -4,12 +4,16 @@ use std::{collections::BTreeSet, path::Path};
 
 use antiphon_settings::{Settings, parse_boolean};
 
-use super::{super::COLLECTIVE_DEFAULT, options::Options, site::Found, stop};
-use crate::{Failure, output::human};
+use super::site::Found;
+use crate::{
+    Failure,
+    installer::{COLLECTIVE_DEFAULT, record::Options, stop},
+    output::human,
+};
 
 const BROKER_FILE: &str = "/etc/choria/broker.conf";
 /// The source of a value that no file sets.
-pub(super) const DEFAULT: &str = "Choria's default";
+pub(crate) const DEFAULT: &str = "Choria's default";
 
 const TOKENS: &str = "clients log in with tokens, so the gateway needs one too: see \
     docs/install.md#permissions-of-chorias-broker";
@@ -30,18 +34,18 @@ const OBSTACLES: [(&str, &str); 7] = [
 ];
 
 /// The files of the broker, and of the node and the client beside it.
-pub(super) struct Choria {
-    pub(super) broker: ChoriaFile,
-    pub(super) server: ChoriaFile,
+pub(crate) struct Choria {
+    pub(crate) broker: ChoriaFile,
+    pub(crate) server: ChoriaFile,
     client: ChoriaFile,
 }
 
 /// The settings of one file and of `plugin.d`; none if the file does not exist.
-pub(super) struct ChoriaFile(Settings);
+pub(crate) struct ChoriaFile(Settings);
 
 impl Choria {
     /// Reads the files. Fails if they describe no broker, unless the operator has named one.
-    pub(super) fn read(options: &Options) -> Result<Self, Failure> {
+    pub(crate) fn read(options: &Options) -> Result<Self, Failure> {
         let file = options.choria_config.as_deref().unwrap_or(Path::new(BROKER_FILE));
         if options.choria_config.is_some() && !file.exists() {
             return Err(stop(format_args!("--choria-config: {} does not exist", file.display())));
@@ -67,7 +71,7 @@ impl Choria {
     }
 
     /// Fails if the broker has a setting that the operator must consider first.
-    pub(super) fn require_no_obstacle(&self) -> Result<(), Failure> {
+    pub(crate) fn require_no_obstacle(&self) -> Result<(), Failure> {
         for (key, reason) in OBSTACLES {
             // The port 0 turns a feature off.
             if let Some(found) = self.broker.text(key).filter(|found| found.value != "0") {
@@ -81,7 +85,7 @@ impl Choria {
     }
 
     /// Returns the collectives that any of the files names.
-    pub(super) fn collectives(&self) -> Found<Vec<String>> {
+    pub(crate) fn collectives(&self) -> Found<Vec<String>> {
         let files = [&self.server, &self.client, &self.broker];
         let lists: Vec<_> = files.iter().filter_map(|file| file.list("collectives")).collect();
         let names: BTreeSet<_> = lists.iter().flat_map(|list| list.value.clone()).collect();
@@ -91,17 +95,17 @@ impl Choria {
         Found::new(names.into_iter().collect(), human::list(lists.iter().map(|list| &list.source)))
     }
 
-    pub(super) fn has_federation_broker(&self) -> bool {
+    pub(crate) fn has_federation_broker(&self) -> bool {
         self.broker.flag("plugin.choria.broker_federation") == Some(true)
     }
 
     /// Returns the patterns of the certificates that may sign for others, if the node sets them.
-    pub(super) fn privileged_users(&self) -> Option<Found<Vec<String>>> {
+    pub(crate) fn privileged_users(&self) -> Option<Found<Vec<String>>> {
         self.server.list("plugin.choria.security.privileged_users")
     }
 
     /// Returns the patterns of the certificates that may call, if the node sets them.
-    pub(super) fn allowed_users(&self) -> Option<Found<Vec<String>>> {
+    pub(crate) fn allowed_users(&self) -> Option<Found<Vec<String>>> {
         self.server.list("plugin.choria.security.certname_whitelist")
     }
 }
@@ -116,23 +120,23 @@ impl ChoriaFile {
         Ok(Self(settings))
     }
 
-    pub(super) fn text(&self, key: &str) -> Option<Found<String>> {
+    pub(crate) fn text(&self, key: &str) -> Option<Found<String>> {
         let setting = self.0.setting(key)?;
         let source = format!("{}:{}", setting.file.display(), setting.line);
         Some(Found::new(setting.value.clone(), source))
     }
 
-    pub(super) fn list(&self, key: &str) -> Option<Found<Vec<String>>> {
+    pub(crate) fn list(&self, key: &str) -> Option<Found<Vec<String>>> {
         let Found { value, source } = self.text(key)?;
         let entries = value.split([',', '\n']).map(str::trim).filter(|entry| !entry.is_empty());
         Some(Found::new(entries.map(str::to_owned).collect(), source))
     }
 
-    pub(super) fn flag(&self, key: &str) -> Option<bool> {
+    pub(crate) fn flag(&self, key: &str) -> Option<bool> {
         self.0.text(key).and_then(parse_boolean)
     }
 
-    pub(super) fn port(&self, key: &str, default: u16) -> Result<Found<u16>, Failure> {
+    pub(crate) fn port(&self, key: &str, default: u16) -> Result<Found<u16>, Failure> {
         let Some(Found { value, source }) = self.text(key) else {
             return Ok(Found::new(default, DEFAULT));
         };

@@ -1,14 +1,39 @@
-//! Tests of the files that `--peer` writes. `tests/choria/walk` runs the whole command.
+//! Tests of the files that `--install` writes. `tests/choria/walk` runs the whole command.
+
+mod guards;
+mod later;
+mod sequences;
+mod without_peer;
 
 use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf};
 
+use antiphon_gateway::config::Config;
 use antiphon_testkit::pki::{Authority, Subject};
 use clap::{Args as _, FromArgMatches};
 use tempfile::TempDir;
 
-use super::*;
+use super::{
+    Args, apply,
+    folder::{self, Folder},
+    plan::Plan,
+    read,
+    report::{self, advice, commands, difference},
+};
+use crate::Failure;
 
 const JOIN: &str = "--region eu --peer us=broker.us.example.net";
+/// An RSA key, as Choria needs to vouch. Generating one takes too long.
+const RSA_KEY: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../wire/tests/vectors/keys/alice.mcollective-key.pem");
+
+/// The result of a run, as far as it needs no gateway.
+struct Outcome {
+    config: Config,
+    /// The printed difference.
+    difference: Vec<String>,
+    consequences: String,
+    warnings: String,
+}
 
 /// The files of a broker's machine.
 struct Machine {
@@ -44,6 +69,35 @@ impl Machine {
         self.ca.folder().join(name)
     }
 
+    /// Returns the options that join a region with this file of CAs and CRLs.
+    fn with_ca(&self, region: &str, content: &str) -> String {
+        let file = self.file(&format!("{region}.pem"));
+        fs::write(&file, content).unwrap();
+        let options = format!(
+            "--peer {region}=broker.{region}.example.net --peer-ca {region}={}",
+            file.display()
+        );
+        if self.folder.file(folder::VOUCH_KEY).exists() {
+            return options;
+        }
+        let subject = Subject::host("old.privileged.mcollective").with_key_file(RSA_KEY.as_ref());
+        let vouch = self.ca.write("vouch", &subject);
+        format!(
+            "--region eu {options} --vouch-certificate {} --vouch-key {}",
+            vouch.certificate.display(),
+            vouch.key.display()
+        )
+    }
+
+    fn installed(&self, name: &str) -> String {
+        fs::read_to_string(self.folder.file(name)).unwrap()
+    }
+
+    fn edit(&self, change: impl FnOnce(String) -> String) {
+        fs::write(self.folder.file(folder::CONFIG), change(self.installed(folder::CONFIG)))
+            .unwrap();
+    }
+
     fn configure(&self, settings: &str) {
         let text = format!(
             "identity = broker.eu.example.net\n\
@@ -57,25 +111,45 @@ impl Machine {
         fs::write(self.file("broker.conf"), text).unwrap();
     }
 
-    /// Parses a command line. The advertised address needs no name server.
-    fn args(&self, options: &str) -> Result<Args, Failure> {
-        let line = format!(
-            "new --install --advertise 127.0.0.1:7440 --choria-config {} {options}",
-            self.file("broker.conf").display()
-        );
+    /// Plans a command line. The advertised address needs no name server.
+    async fn plan(&self, options: &str) -> Result<Plan<'_>, Failure> {
+        let mut line = format!("new --install --advertise 127.0.0.1:7440 {options}");
+        if self.file("broker.conf").exists() {
+            line += &format!(" --choria-config {}", self.file("broker.conf").display());
+        }
         let command = Args::augment_args(clap::Command::new("new"));
         let matches =
             command.try_get_matches_from(line.split_whitespace()).map_err(Failure::usage)?;
-        Ok(Args::from_arg_matches(&matches).unwrap())
+        let args = Args::from_arg_matches(&matches).unwrap();
+        let machine = Box::pin(read::Machine::read(&args, &self.folder)).await?;
+        Plan::make(&args, &self.folder, machine)
     }
 
-    async fn plan(&self, options: &str) -> Result<Plan<'_>, Failure> {
-        let args = self.args(options)?;
-        Box::pin(Plan::make(&args, &self.folder)).await
+    /// Runs a command line, with a CA that signs at once.
+    async fn run(&self, options: &str) -> Outcome {
+        let plan = self.plan(options).await.unwrap_or_else(|error| panic!("{options}: {error}"));
+        for request in &plan.requests {
+            let issued = self.ca.write("requested", &Subject::host(&request.name));
+            fs::copy(issued.key, self.folder.file(request.pending_key())).unwrap();
+            fs::copy(issued.certificate, self.folder.file(request.pending_certificate())).unwrap();
+        }
+        let written = apply::write(&plan).unwrap_or_else(|error| panic!("{options}: {error}"));
+        apply::delete_unused(&plan, &written.config).unwrap();
+        let warnings = [
+            plan.warnings.clone(),
+            difference::warnings(&plan),
+            advice::warnings(&plan, &written.config),
+        ];
+        Outcome {
+            difference: report::difference_lines(&plan, &written),
+            consequences: advice::consequences(&plan, &written.config).join("\n"),
+            warnings: warnings.concat().join("\n"),
+            config: written.config,
+        }
     }
 
     async fn install(&self, options: &str) -> Config {
-        self.plan(options).await.unwrap().write(None).unwrap()
+        self.run(options).await.config
     }
 
     async fn error(&self, options: &str) -> String {
@@ -104,7 +178,7 @@ async fn second_run_adds_a_peer_and_keeps_edits_and_options() {
     let machine = Machine::new("");
     let first = machine.install(&format!("{JOIN} --observe --collective web")).await;
     let edited =
-        first.text.replace(":7442\"", ":9000\" # for Prometheus") + "\n[transit]\nallow = true\n";
+        first.text.replace(":7442\"", ":9000\" # for Prometheus") + "\n[drain]\ngrace = \"9s\"\n";
     fs::write(&first.file, &edited).unwrap();
     assert_eq!(machine.install(JOIN).await.text, edited);
 
@@ -113,7 +187,7 @@ async fn second_run_adds_a_peer_and_keeps_edits_and_options() {
     assert_eq!(config.seeds.len(), 3);
     assert_eq!(config.naming.names["ap"], ["a.example.net", "b.example.net"]);
     assert!(config.federation.contains_key("ap"));
-    assert!(config.transit && config.text.contains(":9000\" # for Prometheus"));
+    assert!(config.drain_grace.as_secs() == 9 && config.text.contains(":9000\" # for Prometheus"));
     assert_eq!(config.observe, Some(["web".parse().unwrap()].into()));
     assert_eq!(machine.install("--forward").await.observe, None);
 }
@@ -149,11 +223,12 @@ async fn command_for_the_peer_names_the_whole_cluster_and_its_ca() {
 
     let plan = machine.plan(&options).await.unwrap();
 
-    plan.check_without_vouching().unwrap();
-    assert_eq!(plan.link_crls(), ["crl.pem", "us-crl.pem"]);
-    assert!(plan.generated().contains(r#"as = "choria={name}.us""#));
+    plan.check_draft().unwrap();
+    let peering = plan.peering.unwrap();
+    assert_eq!(peering.link_crls(), ["crl.pem", "us-crl.pem"]);
+    assert!(peering.generated().contains(r#"as = "choria={name}.us""#));
     assert_eq!(
-        advice::peer_command(&plan, &"us".parse().unwrap()).as_str(),
+        commands::peer_command(&peering, &"us".parse().unwrap()).as_str(),
         "antiphon config new --install --region us --peer eu=b2.example.net,broker.eu.example.net \
          --peer-ca eu=eu-ca.pem --separate-teams"
     );
@@ -164,7 +239,7 @@ async fn advice_for_the_peer_names_an_unusual_port() {
     let machine = Machine::new("");
     let plan = machine.plan("--region eu --peer us=a.example.net,b.example.net:443").await.unwrap();
 
-    let text = advice::for_peer(&plan, &"us".parse().unwrap());
+    let text = commands::for_peer(&plan.peering.unwrap(), &"us".parse().unwrap());
 
     assert!(text.ends_with("On b.example.net, add: --advertise b.example.net:443"), "{text}");
     assert_eq!(text.matches("--advertise").count(), 1, "{text}");
@@ -195,11 +270,11 @@ async fn peer_crl_with_a_list_names_region_revoke() {
     fs::write(&file, other.pem() + &other.crl(&[], false)).unwrap();
     let options = format!("--peer-ca us={}", file.display());
     let first = machine.install(JOIN).await;
-    assert!(advice::unlisted_crls(&machine.plan(&options).await.unwrap()).is_empty());
+    assert!(advice::warnings(&machine.plan(&options).await.unwrap(), &first).is_empty());
     fs::write(&first.file, format!("{}\n[regions]\nlist = \"a.regions\"\n", first.text)).unwrap();
 
     let plan = machine.plan(&options).await.unwrap();
-    let text = advice::consequences(&plan, &first).join("\n");
+    let text = advice::warnings(&plan, &first).join("\n");
 
     assert!(text.contains("revokes no caller"), "{text}");
     assert!(text.contains("antiphon region revoke us --crl"), "{text}");
@@ -208,18 +283,13 @@ async fn peer_crl_with_a_list_names_region_revoke() {
 #[tokio::test]
 async fn vouch_name_changes_only_with_a_renewal() {
     let machine = Machine::new("");
-    let file = machine.file("us.pem");
-    fs::write(&file, Authority::new("Puppet CA: us").pem()).unwrap();
-    let issued = machine.ca.write("vouch", &Subject::host("old.privileged.mcollective"));
-    fs::copy(issued.certificate, machine.folder.file(folder::VOUCH_CERTIFICATE)).unwrap();
-    let plan = machine.plan(&format!("{JOIN} --peer-ca us={}", file.display())).await.unwrap();
-    let same = machine.args("--vouch-name old.privileged.mcollective").unwrap();
-    let other = machine.args("--vouch-name new.privileged.mcollective").unwrap();
+    machine.install(&machine.with_ca("us", &Authority::new("Puppet CA: us").pem())).await;
 
-    assert!(Box::pin(vouch::obtain(&same, &plan)).await.unwrap().is_none());
-    let error = Box::pin(vouch::obtain(&other, &plan)).await.err().expect("the command fails");
+    let same = machine.plan("--vouch-name old.privileged.mcollective").await.unwrap();
+    let error = machine.error("--vouch-name new.privileged.mcollective").await;
 
-    assert!(error.to_string().contains("add --renew-vouch"), "{error}");
+    assert!(same.requests.is_empty());
+    assert!(error.contains("add --renew-vouch"), "{error}");
 }
 
 #[tokio::test]
@@ -276,4 +346,19 @@ async fn other_configuration_is_replaced_only_by_force() {
 
     assert_eq!(fs::read(machine.folder.file("gateway.toml.old")).unwrap(), b"# mine");
     assert!(machine.error("--region ap").await.contains("a gateway of eu"));
+}
+
+#[test]
+fn help_begins_with_joining_two_data_centres() {
+    let help = Args::augment_args(clap::Command::new("new")).render_help().to_string();
+
+    let first_words = help
+        .lines()
+        .filter(|line| line.starts_with("      --"))
+        .filter_map(|line| line.split_whitespace().next());
+
+    assert_eq!(
+        Vec::from_iter(first_words.take(4)),
+        ["--install", "--region", "--peer", "--peer-ca"]
+    );
 }

@@ -19,12 +19,12 @@ use antiphon_wire::Collective;
 use anyhow::anyhow;
 use rustix::fs::{Access, access};
 
-use super::{Args, join::Join, server};
+use super::join::Join;
 use crate::{
     Failure,
     identity::holder::{Holder, LINK_PORT, check_dialable},
-    output::human,
-    output::screen::message,
+    installer::{Args, COLLECTIVE_DEFAULT, args::server, stop},
+    output::{human, screen::message},
 };
 
 /// The difference between the port for links and the port for metrics and health.
@@ -36,47 +36,58 @@ const MONITOR_PORT: u16 = 8222;
 const UNPRIVILEGED_PORT_MIN: u16 = 1024;
 
 /// All values of the new file.
-pub(super) struct Answers {
+pub(crate) struct Answers {
     /// The folder of the new file. Relative paths in the file start here.
-    pub(super) folder: PathBuf,
-    pub(super) certificate: PathBuf,
-    pub(super) key: PathBuf,
-    pub(super) ca: PathBuf,
-    pub(super) fabric: RegionId,
-    pub(super) region: RegionId,
-    pub(super) gateway: GatewayId,
+    pub(crate) folder: PathBuf,
+    pub(crate) certificate: PathBuf,
+    pub(crate) key: PathBuf,
+    pub(crate) ca: PathBuf,
+    pub(crate) fabric: RegionId,
+    pub(crate) region: RegionId,
+    pub(crate) gateway: GatewayId,
     /// The host names of gateways whose certificates have no `antiphon://` URI, by region.
-    pub(super) names: BTreeMap<RegionId, BTreeSet<String>>,
-    pub(super) broker: Vec<ServerUrl>,
-    pub(super) monitors: Vec<MonitorUrl>,
-    pub(super) advertise: Endpoint,
-    pub(super) seeds: Vec<Endpoint>,
-    pub(super) collectives: Vec<Collective>,
+    pub(crate) names: BTreeMap<RegionId, BTreeSet<String>>,
+    pub(crate) broker: Vec<ServerUrl>,
+    pub(crate) monitors: Vec<MonitorUrl>,
+    pub(crate) advertise: Endpoint,
+    pub(crate) seeds: Vec<Endpoint>,
+    pub(crate) collectives: Vec<Collective>,
     /// The path of the admin socket: absolute, or relative to the file.
-    pub(super) socket: PathBuf,
+    pub(crate) socket: PathBuf,
     /// True if the gateway only observes.
-    pub(super) observe: bool,
+    pub(crate) observe: bool,
     /// True if other teams run the other regions.
-    pub(super) separate_teams: bool,
+    pub(crate) separate_teams: bool,
+    /// The setting for transit; `None`: the file only has a comment about it.
+    pub(crate) transit: Option<bool>,
+    /// True if peers may find an IPv6 address for the advertised name.
+    pub(crate) needs_ipv6: bool,
     /// The signed list of regions, if the gateway uses one.
-    pub(super) join: Option<Join>,
+    pub(crate) join: Option<Join>,
     /// The regions of which the gateway is a spoke.
-    pub(super) hubs: Vec<RegionId>,
+    pub(crate) hubs: Vec<RegionId>,
     /// True if other regions cannot dial the gateway.
-    pub(super) behind_firewall: bool,
+    pub(crate) behind_firewall: bool,
     /// The files with which the gateway vouches for callers of listed regions.
-    pub(super) vouch: Option<VouchFiles>,
+    pub(crate) vouch: Option<VouchFiles>,
 }
 
 /// A certificate that the region's nodes accept as privileged, and its key.
-pub(super) struct VouchFiles {
-    pub(super) certificate: PathBuf,
-    pub(super) key: PathBuf,
+pub(crate) struct VouchFiles {
+    pub(crate) certificate: PathBuf,
+    pub(crate) key: PathBuf,
 }
 
 impl Answers {
     /// Takes the values from flags and from the certificate, and asks for the missing ones.
-    pub(super) fn gather(args: Args) -> Result<Self, Failure> {
+    pub(crate) fn gather(mut args: Args) -> Result<Self, Failure> {
+        if args.vouch_key.is_some() && args.join.is_none() {
+            return Err(stop("--vouch-certificate needs --join or --peer"));
+        }
+        if args.collective.is_empty() {
+            args.collective.extend(COLLECTIVE_DEFAULT.parse::<Collective>().ok());
+        }
+        let transit = args.transit();
         let mut prompt = Prompt::at_terminal();
         prompt.hint = peer_hint(&args);
         if let Some(hint) = prompt.hint.filter(|_| prompt.answers) {
@@ -185,34 +196,36 @@ impl Answers {
             collectives: args.collective,
             observe: args.observe,
             separate_teams: args.separate_teams,
+            transit,
+            needs_ipv6: false,
             folder,
         })
     }
 
     /// Returns the admin address as it can be typed in the current folder.
-    pub(super) fn admin_from_here(&self) -> String {
+    pub(crate) fn admin_from_here(&self) -> String {
         format!("unix:{}", self.folder.join(&self.socket).display())
     }
 
     /// Returns the address on which to listen for links: all interfaces, unless the advertised
     /// address is a loopback address.
-    pub(super) fn listen(&self) -> SocketAddr {
+    pub(crate) fn listen(&self) -> SocketAddr {
         let all = match self.advertise.host().parse().unwrap_or_else(|_| loopback()) {
-            IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-            IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+            IpAddr::V4(_) if !self.needs_ipv6 => Ipv4Addr::UNSPECIFIED.into(),
+            IpAddr::V4(_) | IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
         };
         let host = self.loopback().unwrap_or(all);
         SocketAddr::new(host, self.advertise.port())
     }
 
     /// Returns the address for metrics and health, which is only reachable from this host.
-    pub(super) fn http(&self) -> SocketAddr {
+    pub(crate) fn http(&self) -> SocketAddr {
         let host = self.loopback().unwrap_or_else(loopback);
         SocketAddr::new(host, http_port(self.advertise.port(), &self.broker))
     }
 
     /// Returns the reasons why other gateways may be unable to dial the advertised address.
-    pub(super) fn warnings(&self) -> Vec<String> {
+    pub(crate) fn warnings(&self) -> Vec<String> {
         let address = &self.advertise;
         let is_local = self.loopback().is_some();
         let mut warnings = Vec::new();
@@ -254,7 +267,7 @@ fn peer_hint(args: &Args) -> Option<&'static str> {
 }
 
 /// Returns the port for metrics and health, which depends on the port for links.
-pub(super) fn http_port(link: u16, broker: &[ServerUrl]) -> u16 {
+pub(crate) fn http_port(link: u16, broker: &[ServerUrl]) -> u16 {
     // Several gateways on one host differ in their port for links. A port such as 443 is chosen
     // for a firewall instead, and its neighbours belong to other services.
     let is_free = |port: &u16| {

@@ -14,14 +14,14 @@ use crate::{
 };
 
 /// The file of a list, and its content.
-pub(super) struct Join {
-    pub(super) file: PathBuf,
-    pub(super) list: RegionList,
+pub(crate) struct Join {
+    pub(crate) file: PathBuf,
+    pub(crate) list: RegionList,
 }
 
 impl Join {
     /// Reads the file, and shows its fingerprint and the operators that the gateway will trust.
-    pub(super) fn read(file: PathBuf, fingerprint: Option<&str>) -> Result<Self, Failure> {
+    pub(crate) fn read(file: PathBuf, fingerprint: Option<&str>) -> Result<Self, Failure> {
         let read = files::read_list(&file)?;
         files::compare(&file, &read.fingerprint(), fingerprint)?;
         // A saved change has the same format, and a gateway that starts from one knows no other region.
@@ -38,7 +38,7 @@ impl Join {
     }
 
     /// Returns the region and the name of the listed gateway with a host name of this holder.
-    pub(super) fn find(&self, holder: &Holder) -> Option<(RegionId, GatewayId)> {
+    pub(crate) fn find(&self, holder: &Holder) -> Option<(RegionId, GatewayId)> {
         let is_held = |host: &String| holder.names.iter().any(|it| it.eq_ignore_ascii_case(host));
         self.list.regions().find_map(|region| {
             let mut gateways = self.list.member(region)?.gateways.iter();
@@ -48,7 +48,7 @@ impl Join {
     }
 
     /// Returns the addresses of a hub's gateways.
-    pub(super) fn addresses(&self, hub: &RegionId) -> Result<Vec<Endpoint>, Failure> {
+    pub(crate) fn addresses(&self, hub: &RegionId) -> Result<Vec<Endpoint>, Failure> {
         let gateways = self.list.member(hub).into_iter().flat_map(|it| it.gateways.values());
         let addresses: Vec<_> = gateways.filter_map(|it| it.address.clone()).collect();
         if addresses.is_empty() {
@@ -59,7 +59,7 @@ impl Join {
     }
 
     /// Returns what the list states about a gateway. Fails if other gateways would refuse it.
-    pub(super) fn require(
+    pub(crate) fn require(
         &self,
         region: &RegionId,
         gateway: &GatewayId,

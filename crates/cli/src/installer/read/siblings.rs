@@ -3,11 +3,7 @@
 //! Choria may know them by aliases or addresses, while gateways are admitted by the names in their
 //! certificates. So each broker is asked for its certificate.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use antiphon_broker::{ServerUrl, Srv};
 use antiphon_https::tcp;
@@ -21,31 +17,30 @@ use tokio::{
 use tokio_rustls::{TlsConnector, rustls::pki_types::ServerName};
 
 use super::{
-    args,
     choria::{ChoriaFile, DEFAULT},
     site::Found,
-    stop,
 };
-use crate::{Failure, output::screen::message};
+use crate::{
+    Failure,
+    installer::{args, record::Certnames, stop},
+    output::screen::message,
+};
 
 const PEERS: &str = "plugin.choria.network.peers";
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The limit for the line that a broker sends before the TLS handshake.
 const INFO_BYTES_MAX: u64 = 64 << 10;
 
-/// The name in the certificate of each server, by the host under which Choria knows it.
-pub(super) type Certnames = BTreeMap<String, String>;
-
 /// The means to ask the servers of the cluster for their certificates.
-pub(super) struct Probe<'a> {
-    pub(super) own: &'a Credentials,
+pub(crate) struct Probe<'a> {
+    pub(crate) own: &'a Credentials,
     /// The CA without its CRL, because a broker keeps presenting the certificate that a renewal revoked.
-    pub(super) trust: TrustBundle,
-    pub(super) client_port: u16,
+    pub(crate) trust: TrustBundle,
+    pub(crate) client_port: u16,
 }
 
 /// Returns the hosts of the cluster as Choria finds them. They may include this machine.
-pub(super) async fn hosts(
+pub(crate) async fn hosts(
     broker: &ChoriaFile,
     own: &str,
 ) -> Result<Found<BTreeSet<String>>, Failure> {
@@ -83,7 +78,7 @@ fn host_of(server: &ServerUrl) -> String {
 
 impl Probe<'_> {
     /// Returns the certificate name of each host. `known` supplies it if a server does not answer.
-    pub(super) async fn certnames(
+    pub(crate) async fn certnames(
         &self,
         hosts: &Found<BTreeSet<String>>,
         known: &Certnames,
@@ -126,7 +121,7 @@ impl Probe<'_> {
 
 /// Returns the DNS name of a certificate's subject, or else its first one. Further names are often
 /// shared, such as `puppet` or that of a load balancer.
-pub(super) fn certname(leaf: &Leaf) -> Option<String> {
+pub(crate) fn certname(leaf: &Leaf) -> Option<String> {
     let subject = leaf.dns_names.iter().filter(|name| leaf.common_names.contains(name));
     subject.chain(&leaf.dns_names).find_map(|name| args::host(name).ok())
 }

@@ -1,0 +1,193 @@
+//! The third step: gets certificates, writes the files, and puts them into effect.
+
+pub(super) mod enrol;
+mod service;
+mod transit;
+
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
+
+use antiphon_admin::{Fault, ForgetGatewayQuery, ReloadOutcome, Report, Severity};
+use antiphon_gateway::config::{self, Config};
+use tokio::time::sleep;
+
+use super::{
+    copy::{put_all, read_all},
+    folder::{self, Role, ca_name, crl_name},
+    links::{self, Link, POLL},
+    plan::{Plan, Run},
+    removal::{hosts_by_region, plain_host},
+    warn,
+};
+use crate::{
+    Failure,
+    source::{
+        admin::{AdminConnection, who},
+        target::Target,
+    },
+};
+
+/// The time that a gateway gets to act on a change: to close links, or to receive routes and halts.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// The files after a run.
+pub(crate) struct Written {
+    pub(crate) config: Config,
+    /// The names of the copies that have changed.
+    pub(crate) updated: Vec<String>,
+}
+
+/// The gateway, with the new configuration.
+pub(crate) struct Running {
+    pub(crate) report: Report,
+    /// `None` if the gateway was started or restarted.
+    pub(crate) reload: Option<Reload>,
+    /// The links with the gateways of `--peer`.
+    pub(crate) links: Vec<Link>,
+}
+
+/// A reload that the gateway has accepted.
+pub(crate) struct Reload {
+    /// The report from before, because a reload makes a gateway forget the hosts that it has refused.
+    pub(crate) before: Report,
+    pub(crate) outcome: ReloadOutcome,
+}
+
+/// Checks the whole configuration, and writes all files.
+pub(crate) fn write(plan: &Plan<'_>) -> Result<Written, Failure> {
+    let folder = plan.folder;
+    let text = plan.document.to_string();
+    plan.check(text.clone())?;
+    let contents = read_all(&plan.copies)?;
+
+    // The sources are first, because their service would undo the new copies.
+    match &plan.sources {
+        Some(sources) => folder.store(folder::SOURCES, sources)?,
+        None => folder.remove(folder::SOURCES)?,
+    }
+    let updated = put_all(folder, &plan.copies, &contents)?;
+    for request in &plan.requests {
+        folder.remove(request.pending_certificate())?;
+        folder.remove(request.pending_key())?;
+    }
+    write_config(plan, &text)?;
+    let config = config::check(&folder.file(folder::CONFIG)).map_err(Failure::usage)?;
+    transit::note_default(plan, &config)?;
+    Ok(Written { config, updated })
+}
+
+/// Writes configuration and record, in an order that lets the command resume after a crash.
+fn write_config(plan: &Plan<'_>, text: &str) -> Result<(), Failure> {
+    let folder = plan.folder;
+    let store_record = || match &plan.peering {
+        Some(peering) => folder.store(folder::RECORD, &peering.record()),
+        None => folder.remove(folder::RECORD),
+    };
+    if plan.run == Run::First {
+        // A configuration without a record would count as one without --peer.
+        store_record()?;
+        return folder.put(folder::CONFIG, text.as_bytes(), Role::Public).map(drop);
+    }
+    if plan.before.to_string() != text {
+        if plan.run == Run::Afresh {
+            folder.back_up()?;
+        }
+        folder.edit(folder::CONFIG, text)?;
+    }
+    // With the new record beside the old file, the changes would look as if undone by hand.
+    store_record()
+}
+
+/// Starts or reloads the gateway, and waits for its links. Returns `None` if it cannot be asked.
+pub(crate) async fn start(
+    plan: &Plan<'_>,
+    config: &mut Config,
+) -> Result<Option<Running>, Failure> {
+    let reload = Box::pin(service::start(plan, config)).await?;
+    delete_unused(plan, config)?;
+    let mut gateway = match service::connect(config).await {
+        Ok(gateway) => gateway,
+        // Only with --peer does the exit code promise anything about links.
+        Err(error) if plan.peering.is_none() => {
+            warn(error);
+            return Ok(None);
+        }
+        Err(error) => return Err(error),
+    };
+    Box::pin(forget_removed(plan, &mut gateway)).await?;
+    let links = match &plan.peering {
+        Some(peering) => Box::pin(links::wait(peering, config, &mut gateway)).await?,
+        None => Vec::new(),
+    };
+    let report = Box::pin(settled(&mut gateway, &links)).await?;
+    Box::pin(transit::follow_siblings(plan, config, &mut gateway)).await?;
+    Ok(Some(Running { report, reload, links }))
+}
+
+/// Deletes the files of removed regions and the CRLs of replaced CAs, unless another setting uses them.
+pub(super) fn delete_unused(plan: &Plan<'_>, config: &Config) -> Result<(), Failure> {
+    let Some(peering) = &plan.peering else { return Ok(()) };
+    let removed =
+        peering.removal.regions.iter().flat_map(|region| [ca_name(region), crl_name(region)]);
+    let without_crl = peering.peer_cas.iter().filter(|peer| peer.crl.is_none());
+    let files = removed.chain(without_crl.map(|peer| crl_name(&peer.region)));
+    let is_used = |name: &str| {
+        ['"', '\'', '/'].iter().any(|start| config.text.contains(&format!("{start}{name}")))
+    };
+    files.filter(|name| !is_used(name)).try_for_each(|name| plan.folder.remove(&name))
+}
+
+/// Makes the gateway stop expecting those on hosts that it no longer admits.
+async fn forget_removed(plan: &Plan<'_>, gateway: &mut AdminConnection) -> Result<(), Failure> {
+    if plan.has_list() {
+        return Ok(());
+    }
+    let [before, after] = [&plan.before, &plan.document]
+        .map(|document| hosts_by_region(document).into_values().flatten().collect::<BTreeSet<_>>());
+    let removed = &before - &after;
+    let core = gateway.report().await?.core;
+    let target = Target::of(&core);
+    let start = Instant::now();
+    for member in
+        core.gateways.iter().filter(|member| removed.contains(&plain_host(&member.endpoint)))
+    {
+        let name = &member.gateway;
+        let query =
+            ForgetGatewayQuery { gateway: name.clone(), region: member.region.clone(), by: who() };
+        // The gateway refuses while the link is still closing, and after it has forgotten by itself.
+        while let Err(reason) = gateway.ask(&target, &query, SETTLE_TIMEOUT).await?
+            && gateway.report().await?.core.gateways.iter().any(|known| known.gateway == *name)
+        {
+            if start.elapsed() > SETTLE_TIMEOUT {
+                warn(format_args!(
+                    "{name} is still expected ({reason}): run antiphon gateway forget {name}"
+                ));
+                break;
+            }
+            sleep(POLL).await;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the gateway's report once the faults that follow each start have ended, or have lasted.
+async fn settled(gateway: &mut AdminConnection, links: &[Link]) -> Result<Report, Failure> {
+    // Without its peers, a gateway has problems for which waiting does not help.
+    let is_alone = !links.is_empty() && links.iter().all(|link| link.failure().is_some());
+    let may_end = |fault: &Fault<'_>| {
+        matches!(fault, Fault::BrokerDown { .. })
+            || (!is_alone
+                && (matches!(fault, Fault::NotCompared | Fault::NotActive(_))
+                    || fault.severity() == Severity::Problem))
+    };
+    let start = Instant::now();
+    loop {
+        let report = gateway.report().await?;
+        if !report.faults().iter().any(may_end) || start.elapsed() > SETTLE_TIMEOUT {
+            return Ok(report);
+        }
+        sleep(POLL).await;
+    }
+}

@@ -1,0 +1,164 @@
+//! Finds out whether other gateways can be linked, and what the operator must do if not.
+
+use std::time::{Duration, Instant};
+
+use antiphon_admin::{DialCause, Report};
+use antiphon_core::{Endpoint, RegionId};
+use antiphon_gateway::{
+    config::Config,
+    preflight::{self, SeedResult},
+};
+use tokio::time::sleep;
+
+use super::{
+    folder::ca_name,
+    read::{peer_ca::EXPORT, peering::Peering},
+};
+use crate::{Failure, output::text::clean_line, source::admin::AdminConnection};
+
+/// The time for a link to a peer that answers. It covers the gateway's pause after failed dials.
+const LINK_TIMEOUT: Duration = Duration::from_secs(45);
+pub(crate) const POLL: Duration = Duration::from_millis(250);
+
+/// The link with a gateway that `--peer` names.
+pub(crate) struct Link {
+    pub(crate) region: RegionId,
+    pub(crate) address: Endpoint,
+    pub(crate) state: LinkState,
+}
+
+pub(crate) enum LinkState {
+    Up,
+    Failed(LinkFailure),
+    /// The operator has taken the gateway out of the seeds.
+    RemovedByHand,
+}
+
+/// The reason why there is no link with a gateway.
+pub(crate) struct LinkFailure {
+    pub(crate) cause: DialCause,
+    reason: String,
+}
+
+impl Link {
+    pub(crate) fn failure(&self) -> Option<DialCause> {
+        match &self.state {
+            LinkState::Failed(failure) => Some(failure.cause),
+            LinkState::Up | LinkState::RemovedByHand => None,
+        }
+    }
+}
+
+impl LinkFailure {
+    /// Returns `None` if both ends accept the certificates.
+    fn of_seed(seed: SeedResult) -> Option<Self> {
+        let reason = seed.unresolved.or_else(|| seed.answer?.err())?;
+        Some(Self { cause: seed.cause, reason })
+    }
+
+    /// Returns the reason with its cure.
+    pub(crate) fn describe(
+        &self,
+        peering: &Peering,
+        region: &RegionId,
+        address: &Endpoint,
+    ) -> String {
+        let own = &peering.region;
+        let port = address.port();
+        let cure = match self.cause {
+            DialCause::UnknownHost => "Correct the spelling in --peer, or add the host to DNS".to_owned(),
+            DialCause::NotListening => format!("No gateway runs there yet. If one does, open port {port} in the firewall"),
+            DialCause::Unreachable => format!("Check that the host is up, and open port {port} between the broker machines in the firewall"),
+            DialCause::NotAGateway => "Another program answers there: correct the port in --peer, or leave it out".to_owned(),
+            DialCause::OtherCa => {
+                let file = ca_name(region);
+                let fact = if peering.options.own_cas.contains(region) {
+                    format!("The file of --peer-ca is not the CA of {region}")
+                } else {
+                    format!("Region {region} has another CA")
+                };
+                format!("{fact}: run {EXPORT} > {file} there, copy the file here, and give --peer-ca {region}={file}")
+            }
+            DialCause::OtherName => "In --peer, name the host as its certificate does".to_owned(),
+            DialCause::OurCaRejected => format!("That gateway lacks --peer-ca {own}=FILE, or has the wrong file"),
+            DialCause::OurNameRejected => format!("Its --peer {own} does not name {}", peering.options.certname(&peering.site.host)),
+            DialCause::RegionNames => "The two ends disagree on the names of the regions. Each data centre needs its own \
+                --region, which the other names in --peer: correct a wrong --peer together with --remove REGION, \
+                and a wrong --region with --force".to_owned(),
+            DialCause::FabricNames => "Give the same --fabric in all regions".to_owned(),
+            DialCause::Other => "Run antiphon check for advice".to_owned(),
+        };
+        format!("{address}: {}. {cure}", clean_line(&self.reason))
+    }
+}
+
+/// Makes a TLS handshake with each address, and returns the failure of each.
+pub(crate) async fn probe(config: &Config, addresses: Vec<Endpoint>) -> Vec<Option<LinkFailure>> {
+    let mut config = Box::new(config.clone());
+    config.core.seeds = addresses;
+    preflight::try_seeds(&config).await.into_iter().map(LinkFailure::of_seed).collect()
+}
+
+/// Waits for the links that can come up, and returns the state of each peer.
+pub(crate) async fn wait(
+    peering: &Peering,
+    config: &Config,
+    gateway: &mut AdminConnection,
+) -> Result<Vec<Link>, Failure> {
+    let since = gateway.report().await?.at;
+    let addresses = peering.options.gateways().map(|(_, address)| address.clone());
+    let seeds: Vec<_> = addresses.filter(|address| config.seeds.contains(address)).collect();
+    let mut probed = probe(config, seeds.clone()).await.into_iter();
+    let start = Instant::now();
+    let mut links = Vec::new();
+    for (region, address) in peering.options.gateways() {
+        let state = if !seeds.contains(address) {
+            LinkState::RemovedByHand
+        } else if let Some(failure) = probed.next().flatten() {
+            LinkState::Failed(failure)
+        } else {
+            // Names of regions and fabrics are compared after the handshake, so only a real dial tests them.
+            loop {
+                let report = gateway.report().await?;
+                if is_linked(peering, &report, address) {
+                    break LinkState::Up;
+                }
+                let dials = &report.daemon.troubles.dials;
+                let dial = dials.iter().find(|dial| dial.endpoint == address.to_string());
+                if dial.is_some_and(|dial| dial.refused && dial.last > since)
+                    || start.elapsed() > LINK_TIMEOUT
+                {
+                    break LinkState::Failed(LinkFailure {
+                        cause: dial.map_or(DialCause::Other, |dial| dial.cause),
+                        reason: dial.map_or("no link came up", |dial| &dial.reason).to_owned(),
+                    });
+                }
+                sleep(POLL).await;
+            }
+        };
+        links.push(Link { region: region.clone(), address: address.clone(), state });
+    }
+
+    // A peer that cannot be dialled may have opened the link itself.
+    let report = gateway.report().await?;
+    for link in links.iter_mut().filter(|link| is_linked(peering, &report, &link.address)) {
+        link.state = LinkState::Up;
+    }
+    Ok(links)
+}
+
+/// Returns true if the link with the gateway at an address is up.
+fn is_linked(peering: &Peering, report: &Report, address: &Endpoint) -> bool {
+    peering.options.peers.iter().filter(|(_, named)| named.contains(address)).any(
+        |(region, named)| {
+            let linked = linked_addresses(report, region);
+            // A gateway may advertise another address than the one in --peer.
+            linked.contains(address) || linked.len() >= named.len()
+        },
+    )
+}
+
+pub(crate) fn linked_addresses(report: &Report, region: &RegionId) -> Vec<Endpoint> {
+    let up = report.core.links.iter().filter(|link| link.state.is_up() && link.region == *region);
+    up.filter_map(|link| link.endpoint.to_ascii_lowercase().parse().ok()).collect()
+}

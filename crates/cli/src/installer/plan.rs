@@ -1,0 +1,164 @@
+//! The second step: computes the new configuration and the files to copy. Writes nothing.
+
+pub(super) mod certificates;
+mod given;
+mod merge;
+mod peering;
+mod peering_text;
+pub(super) mod text;
+
+use antiphon_core::Endpoint;
+use antiphon_gateway::config::{self, Config};
+use toml_edit::{DocumentMut, Item, value};
+
+use self::{
+    certificates::{OwnCertificate, Request},
+    text::quoted,
+};
+use super::{
+    Args,
+    copy::Sources,
+    document::{self, set, set_in},
+    folder::{self, FileCopy, Folder},
+    read::{KEPT, Machine, Values, peering::Peering},
+    show_problems, stop,
+};
+use crate::Failure;
+
+/// The changes that a run makes.
+pub(crate) struct Plan<'a> {
+    pub(crate) folder: &'a Folder,
+    pub(crate) run: Run,
+    /// The installed configuration; empty at the first run.
+    pub(crate) before: DocumentMut,
+    /// The new configuration, with the operator's edits.
+    pub(crate) document: DocumentMut,
+    /// The certificates to get from Puppet's CA.
+    pub(crate) requests: Vec<Request>,
+    /// The files to copy, including those that the requests will bring.
+    pub(crate) copies: Vec<FileCopy>,
+    /// The originals whose renewals are followed from now on.
+    pub(crate) sources: Option<Sources>,
+    pub(crate) own_certificate: OwnCertificate,
+    /// The addresses at which the other gateways of the region may run.
+    pub(crate) siblings: Vec<Endpoint>,
+    /// True if an option decides on transit.
+    pub(crate) orders_transit: bool,
+    /// The values of an installation with `--peer`.
+    pub(crate) peering: Option<Box<Peering>>,
+    pub(crate) warnings: Vec<String>,
+}
+
+/// The relation of a run to what is installed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Run {
+    First,
+    /// A run that changes what its options name, and what Choria's files have changed.
+    Later,
+    /// A run with `--force` that replaces a configuration.
+    Afresh,
+}
+
+impl<'a> Plan<'a> {
+    pub(crate) fn make(args: &Args, folder: &'a Folder, machine: Machine) -> Result<Self, Failure> {
+        let run = match machine.before {
+            None => Run::First,
+            Some(_) if args.force => Run::Afresh,
+            Some(_) => Run::Later,
+        };
+        let before = machine.before.unwrap_or_default();
+        let mut plan = Self {
+            folder,
+            run,
+            document: before.clone(),
+            before,
+            requests: Vec::new(),
+            copies: Vec::new(),
+            sources: machine.sources,
+            own_certificate: OwnCertificate::Unused,
+            siblings: Vec::new(),
+            orders_transit: args.transit().is_some(),
+            peering: None,
+            warnings: Vec::new(),
+        };
+        match machine.values {
+            Values::Peering(peering) => plan.use_peering(args, peering)?,
+            Values::Given(answers) => plan.use_answers(args, *answers)?,
+            Values::Installed => plan.change_installed(args)?,
+        }
+        if run == Run::Afresh {
+            for section in KEPT {
+                set(plan.document.as_table_mut(), section, plan.before.get(section));
+            }
+        }
+        plan.set_switches(args);
+        if let Some(allow) = plan.transit(args) {
+            set_in(&mut plan.document, "transit", "allow", &value(allow));
+        }
+        Ok(plan)
+    }
+
+    /// Applies the options that are orders, and so also change a value that was edited by hand.
+    fn set_switches(&mut self, args: &Args) {
+        let root = self.document.as_table_mut();
+        if args.observe || (args.forward && root.contains_key("observe")) {
+            set(root, "observe", Some(&value(args.observe)));
+        }
+        if args.separate_teams {
+            set(root, "separate_teams", Some(&value(true)));
+        }
+    }
+
+    /// Returns the setting for transit, if this run writes one.
+    fn transit(&self, args: &Args) -> Option<bool> {
+        let is_default = self.run == Run::First && !args.separate_teams && args.hub.is_empty();
+        args.transit().or(is_default.then_some(true))
+    }
+
+    /// Returns true if the gateway uses a signed list of regions.
+    pub(crate) fn has_list(&self) -> bool {
+        self.document.contains_key("regions")
+    }
+
+    /// Returns true if a key of the new configuration has this text.
+    pub(crate) fn has_text(&self, keys: &[&str], text: &str) -> bool {
+        document::get(&self.document, keys).and_then(Item::as_str) == Some(text)
+    }
+
+    /// Checks the configuration as far as that is possible before the CA has signed the requests.
+    pub(crate) fn check_draft(&self) -> Result<Config, Failure> {
+        let mut document = self.document.clone();
+        document.remove("vouch");
+        let mut text = document.to_string();
+        if let Some(peering) = &self.peering
+            && self.requests.iter().any(|request| !request.is_privileged())
+        {
+            text = with_originals(text, &peering.site.sources.files());
+        }
+        self.check(text)
+    }
+
+    /// Checks a text with the original files in place of their copies, which may not exist yet.
+    pub(crate) fn check(&self, text: String) -> Result<Config, Failure> {
+        let file = self.folder.file(folder::CONFIG);
+        config::check_text(&file, &with_originals(text, &self.copies)).map_err(|problems| {
+            show_problems(&problems);
+            stop(format_args!(
+                "{} not written: a gateway would not start with these values",
+                file.display()
+            ))
+        })
+    }
+}
+
+fn with_originals(text: String, copies: &[FileCopy]) -> String {
+    copies.iter().fold(text, |text, copy| {
+        let original = quoted(copy.original.display());
+        text.replace(&quoted(&copy.name), &original).replace(&format!("'{}'", copy.name), &original)
+    })
+}
+
+fn parse_generated(text: &str) -> Result<DocumentMut, Failure> {
+    text.parse()
+        .map_err(|error| stop(format_args!("the generated configuration is invalid: {error}")))
+}

@@ -1,0 +1,214 @@
+//! The certificates that a gateway with `--peer` uses, and those that it must request first.
+
+use std::path::absolute;
+
+use antiphon_identity::{inspect::Inspected, puppet_ca::GATEWAY_SUFFIX, v1::CallerLists};
+
+use super::{Plan, Run};
+use crate::{
+    Failure,
+    installer::{
+        Args,
+        copy::Sources,
+        folder::{self, FileCopy, Folder, Role},
+        read::peering::Peering,
+        stop,
+    },
+};
+
+/// The end of the names that Choria's nodes accept as privileged by default.
+pub(crate) const PRIVILEGED_SUFFIX: &str = ".privileged.mcollective";
+
+/// A certificate to get from Puppet's CA.
+pub(crate) struct Request {
+    pub(crate) name: String,
+    purpose: Purpose,
+}
+
+#[derive(PartialEq, Eq)]
+enum Purpose {
+    Vouch,
+    Gateway,
+}
+
+/// The state of `--own-certificate` after a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OwnCertificate {
+    Unused,
+    /// The gateway still uses the agent's, because other gateways must first accept the new name.
+    Prepared,
+    /// This run replaces the agent's certificate at an installed gateway.
+    Switching,
+    InUse,
+}
+
+impl Request {
+    pub(crate) fn is_privileged(&self) -> bool {
+        self.purpose == Purpose::Vouch
+    }
+
+    /// Returns the file of the key until it is installed. The gateway keeps its old one meanwhile.
+    pub(crate) fn pending_key(&self) -> &'static str {
+        match self.purpose {
+            Purpose::Vouch => "vouch-key.pending.pem",
+            Purpose::Gateway => "own-key.pending.pem",
+        }
+    }
+
+    pub(crate) fn pending_certificate(&self) -> &'static str {
+        match self.purpose {
+            Purpose::Vouch => "vouch.pending.pem",
+            Purpose::Gateway => "own.pending.pem",
+        }
+    }
+}
+
+impl Plan<'_> {
+    /// Chooses between the agent's certificate and one of the gateway's own.
+    pub(super) fn choose_certificate(
+        &mut self,
+        args: &Args,
+        peering: &Peering,
+    ) -> Result<(), Failure> {
+        let agent = &peering.site.sources;
+        let own = Sources {
+            certificate: self.folder.file(folder::OWN_CERTIFICATE),
+            key: self.folder.file(folder::OWN_KEY),
+            ..agent.clone()
+        };
+        self.own_certificate = self.next_state(args, &own)?;
+        let name = format!("{}{GATEWAY_SUFFIX}", peering.site.host);
+        let is_used =
+            matches!(self.own_certificate, OwnCertificate::Switching | OwnCertificate::InUse);
+        let is_missing =
+            self.own_certificate != OwnCertificate::Unused && !own.certificate.exists();
+
+        let mut newest = own.clone();
+        if is_missing || args.peers.renew_certificate {
+            let request = Request { name, purpose: Purpose::Gateway };
+            newest.key = self.folder.file(request.pending_key());
+            newest.certificate = self.folder.file(request.pending_certificate());
+            self.copies.extend([
+                FileCopy::new(folder::OWN_KEY, &newest.key, Role::OriginalKey),
+                FileCopy::new(folder::OWN_CERTIFICATE, &newest.certificate, Role::Certificate),
+            ]);
+            self.requests.push(request);
+        } else if is_used {
+            own.load().map_err(|error| {
+                stop(format_args!(
+                    "{error}: run puppetserver ca clean --certname {name} on the Puppet Server, and \
+                     add --renew-certificate"
+                ))
+            })?;
+        }
+        self.copies.extend(if is_used { newest.files() } else { agent.files() });
+        self.sources = Some(if is_used { own } else { agent.clone() });
+        Ok(())
+    }
+
+    fn next_state(&mut self, args: &Args, own: &Sources) -> Result<OwnCertificate, Failure> {
+        let was_used =
+            self.sources.as_ref().is_some_and(|used| used.certificate == own.certificate);
+        let is_signed = own.certificate.exists();
+        if args.peers.own_certificate {
+            return Ok(if was_used || self.run == Run::First {
+                OwnCertificate::InUse
+            } else if is_signed && !args.peers.renew_certificate {
+                OwnCertificate::Switching
+            } else {
+                OwnCertificate::Prepared
+            });
+        }
+        if was_used && self.run == Run::Later {
+            return Ok(OwnCertificate::InUse);
+        }
+        if args.peers.renew_certificate {
+            return Err(stop(
+                "--renew-certificate: this gateway uses the agent's certificate, which Puppet renews: \
+                 for one of its own, give --own-certificate",
+            ));
+        }
+        if was_used {
+            self.warnings.push("the gateway has a copy of the agent's key again: to end that, give --own-certificate".to_owned());
+        }
+        Ok(OwnCertificate::Unused)
+    }
+
+    /// Chooses between the installed certificate to vouch with, the operator's files, and a request.
+    pub(super) fn choose_vouch_certificate(
+        &mut self,
+        args: &Args,
+        peering: &Peering,
+    ) -> Result<(), Failure> {
+        let folder = self.folder;
+        if !self.has_text(&["vouch", "key"], folder::VOUCH_KEY) {
+            // Puppet repeats the operator's files in the run that removes the last such region.
+            if args.peers.renew_vouch
+                || (args.vouch_key.is_some() && peering.options.removed.is_empty())
+            {
+                return Err(stop(format_args!(
+                    "this gateway does not vouch with {}: for a region with another CA, add --peer-ca REGION=FILE",
+                    folder::VOUCH_KEY
+                )));
+            }
+            return Ok(());
+        }
+        let [key, certificate] =
+            if let (Some(key), Some(certificate)) = (&args.vouch_key, &args.vouch_certificate) {
+                [absolute(key)?, absolute(certificate)?]
+            } else if folder.file(folder::VOUCH_CERTIFICATE).exists() && !args.peers.renew_vouch {
+                return args
+                    .peers
+                    .vouch_name
+                    .iter()
+                    .try_for_each(|name| require_installed_name(folder, name));
+            } else {
+                let request = Request { name: vouch_name(peering)?, purpose: Purpose::Vouch };
+                let pending = [request.pending_key(), request.pending_certificate()];
+                self.requests.push(request);
+                pending.map(|name| folder.file(name))
+            };
+        self.copies.extend([
+            FileCopy::new(folder::VOUCH_KEY, &key, Role::Key),
+            FileCopy::new(folder::VOUCH_CERTIFICATE, &certificate, Role::Certificate),
+        ]);
+        Ok(())
+    }
+}
+
+/// Fails if the installed certificate has another name. An operator changes the name after a theft,
+/// and must not assume that this alone has replaced the key.
+fn require_installed_name(folder: &Folder, name: &str) -> Result<(), Failure> {
+    let file = folder.file(folder::VOUCH_CERTIFICATE);
+    let chain = Inspected::from_file(&file).map_err(Failure::usage)?;
+    let mut names = chain.iter().take(1).flat_map(|certificate| &certificate.leaf.common_names);
+    if names.any(|installed| installed.eq_ignore_ascii_case(name)) {
+        return Ok(());
+    }
+    Err(stop(format_args!(
+        "--vouch-name {name}: {} has another name: to replace it and its key, add --renew-vouch",
+        file.display()
+    )))
+}
+
+/// Returns the certname to request. Fails if the node on this machine would not accept it.
+fn vouch_name(peering: &Peering) -> Result<String, Failure> {
+    let name = peering
+        .options
+        .vouch_name
+        .clone()
+        .unwrap_or_else(|| format!("{}{PRIVILEGED_SUFFIX}", peering.site.host));
+    let patterns = peering.site.choria.privileged_users();
+    let lists =
+        CallerLists::configured(None, patterns.as_ref().map(|found| found.value.as_slice()));
+    if lists.map_err(Failure::usage)?.is_privileged(&name) {
+        return Ok(name);
+    }
+    let rule = match patterns {
+        Some(found) => format!("matches privileged_users in {}", found.source),
+        None => format!("ends in {PRIVILEGED_SUFFIX}"),
+    };
+    Err(stop(format_args!(
+        "nodes would not accept {name} as privileged: give a --vouch-name that {rule}"
+    )))
+}

@@ -1,0 +1,98 @@
+//! The plan for an installation with `--peer`.
+
+use toml_edit::{Item, TableLike};
+
+use super::{
+    Plan,
+    merge::{Change, merge},
+    parse_generated,
+};
+use crate::{
+    Failure,
+    installer::{
+        Args,
+        document::{entries_mut, get_mut, list, set},
+        folder,
+        read::{peer_ca::PeerCa, peering::Peering},
+        record::Record,
+        stop,
+    },
+};
+
+impl Plan<'_> {
+    pub(super) fn use_peering(
+        &mut self,
+        args: &Args,
+        peering: Box<Peering>,
+    ) -> Result<(), Failure> {
+        match &peering.previous {
+            Some(previous) => self.merge_changes(args, &peering, previous)?,
+            None => self.document = parse_generated(&peering.generated())?,
+        }
+        if args.peers.apply_whitelist {
+            self.apply_whitelist(&peering)?;
+        }
+        self.choose_certificate(args, &peering)?;
+        self.choose_vouch_certificate(args, &peering)?;
+        self.copies.extend(peering.peer_cas.iter().flat_map(PeerCa::files));
+        self.siblings = peering.sibling_addresses();
+        self.peering = Some(peering);
+        Ok(())
+    }
+
+    /// Carries the changes since the last run over to the installed configuration.
+    fn merge_changes(
+        &mut self,
+        args: &Args,
+        peering: &Peering,
+        previous: &Record,
+    ) -> Result<(), Failure> {
+        let removal = &peering.removal;
+        if self.has_list()
+            && (previous.options.peers != peering.options.peers || !removal.is_empty())
+        {
+            return Err(stop(
+                "this gateway uses a list of regions, which --peer and --remove do not change: use \
+                 antiphon region add, update or remove",
+            ));
+        }
+        let mut old = parse_generated(&previous.generated)?;
+        let new = parse_generated(&peering.generated())?;
+        // Without the removal in the old text too, it would look like an edit of the operator.
+        removal.apply(&mut old);
+        removal.apply(&mut self.document);
+        self.set_switches(args);
+        let change: Change<&dyn TableLike> = Change { old: old.as_table(), new: new.as_table() };
+        let mut conflicts = merge(self.document.as_table_mut(), change);
+        if !removal.regions.is_empty() {
+            // The section stays as long as it has callers, whether it was edited or not.
+            conflicts.retain(|key| key != "vouch");
+            if self.callers().is_empty() {
+                self.document.remove("vouch");
+            }
+        }
+        let file = self.folder.file(folder::CONFIG);
+        self.warnings.extend(conflicts.iter().map(|key| {
+            format!("{}: {key} is not updated, because it was edited by hand", file.display())
+        }));
+        Ok(())
+    }
+
+    /// Narrows the operator's own entries too, unless they have their own patterns.
+    fn apply_whitelist(&mut self, peering: &Peering) -> Result<(), Failure> {
+        let whitelist = peering.site.choria.allowed_users().ok_or_else(|| {
+            stop("--apply-whitelist: server.conf sets no plugin.choria.security.certname_whitelist")
+        })?;
+        for entry in self.callers() {
+            let keeps_names = entry.get("as").and_then(Item::as_str) == Some("{id}");
+            if keeps_names && !entry.contains_key("allow") {
+                set(entry, "allow", Some(&list(&whitelist.value)));
+            }
+        }
+        Ok(())
+    }
+
+    fn callers(&mut self) -> Vec<&mut dyn TableLike> {
+        entries_mut(get_mut(&mut self.document, &["vouch", "callers"]))
+    }
+}

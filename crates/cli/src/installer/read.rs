@@ -1,0 +1,129 @@
+//! The first step: reads what is installed, and finds the values for the gateway.
+
+pub(super) mod answers;
+mod choria;
+pub(super) mod join;
+mod listen;
+pub(super) mod peer_ca;
+pub(super) mod peering;
+mod puppet;
+mod siblings;
+pub(super) mod site;
+
+use antiphon_text::{FileKind, Text};
+use toml_edit::DocumentMut;
+
+use self::{answers::Answers, peering::Peering};
+use super::{
+    Args,
+    args::PeerArgs,
+    copy::Sources,
+    folder::{self, Folder},
+    is_there,
+    record::Record,
+    stop, warn,
+};
+use crate::Failure;
+
+/// The sections that `--force` keeps.
+pub(super) const KEPT: [&str; 3] = ["policy", "audit", "transit"];
+
+/// The inputs of a plan.
+pub(crate) struct Machine {
+    /// The installed configuration.
+    pub(crate) before: Option<DocumentMut>,
+    /// The originals of the installed copies.
+    pub(crate) sources: Option<Sources>,
+    pub(crate) values: Values,
+}
+
+/// The source of the gateway's values.
+pub(crate) enum Values {
+    /// Choria's and Puppet's files, and the options of all runs: `--peer`.
+    Peering(Box<Peering>),
+    /// The options of a first run with `--join` or `--seed`.
+    Given(Box<Answers>),
+    /// The installed configuration, in a later run for a gateway without `--peer`.
+    Installed,
+}
+
+impl Machine {
+    /// Finds and prints the values.
+    pub(crate) async fn read(args: &Args, folder: &Folder) -> Result<Self, Failure> {
+        let file = folder.file(folder::CONFIG);
+        let before = installed(args, folder)?;
+        let continued = before.as_ref().filter(|_| !args.force);
+        let mut previous = None;
+        if continued.is_some() && folder.file(folder::RECORD).exists() {
+            previous = folder.load::<Record>(folder::RECORD)?;
+        }
+        let sources = match folder.load(folder::SOURCES) {
+            Err(_) if continued.is_none() || !folder.file(folder::SOURCES).exists() => None,
+            loaded => loaded?,
+        };
+
+        let values = if previous.is_some() || args.peers != PeerArgs::default() {
+            if args.joins_without_peer() {
+                return Err(is_there(&file));
+            }
+            if continued.is_some() && previous.is_none() {
+                return Err(lacks_peering(args, folder));
+            }
+            folder.require_protected()?;
+            let peering = Box::pin(Peering::read(args, folder, previous.zip(continued))).await?;
+            Values::Peering(Box::new(peering))
+        } else if continued.is_some() {
+            Values::Installed
+        } else {
+            let mut answers = Answers::gather(Args { file, ..args.clone() })?;
+            answers.needs_ipv6 = listen::address(&answers.advertise).await.is_ipv6();
+            Values::Given(Box::new(answers))
+        };
+        Ok(Self { before, sources, values })
+    }
+}
+
+/// Reads the configuration. With `--force`, a damaged one counts as empty, unless that may lose a
+/// section that must be kept.
+fn installed(args: &Args, folder: &Folder) -> Result<Option<DocumentMut>, Failure> {
+    let file = folder.file(folder::CONFIG);
+    if !file.exists() {
+        return Ok(None);
+    }
+    let content = folder::read_as(&file, FileKind::Settings)?;
+    let text = Text::decode(&content).sound().map_err(|error| error.to_string());
+    let error = match text
+        .and_then(|text| text.parse::<DocumentMut>().map_err(|error| error.to_string()))
+    {
+        Ok(document) => return Ok(Some(document)),
+        Err(error) => format!("{}: {}", file.display(), error.trim_end()),
+    };
+    if !args.force {
+        return Err(stop(error));
+    }
+    let text = Text::decode(&content).content;
+    let starts = || text.lines().map(|line| line.trim_start_matches([' ', '\t', '[', '"', '\'']));
+    if let Some(section) = KEPT.iter().find(|name| starts().any(|line| line.starts_with(**name))) {
+        return Err(stop(format_args!(
+            "{error}\n--force keeps [{section}]: correct the file, or move it away to start without that"
+        )));
+    }
+    warn(format_args!("{} is not valid TOML, so all its settings are dropped", file.display()));
+    Ok(Some(DocumentMut::new()))
+}
+
+/// Returns the error for an option that needs an installation with `--peer`.
+fn lacks_peering(args: &Args, folder: &Folder) -> Failure {
+    let given = &args.peers;
+    let cure = if given.renew_vouch {
+        "give the new files with --vouch-certificate and --vouch-key"
+    } else if given.own_certificate || given.renew_certificate {
+        "give the new files with --certificate and --key"
+    } else if !given.remove.is_empty() {
+        "edit it, or change its list with antiphon region remove or update"
+    } else {
+        "edit it, or use --force to replace it"
+    };
+    let file = folder.file(folder::CONFIG);
+    stop(format_args!("{} exists already, and was not written with --peer: {cure}", file.display()))
+}

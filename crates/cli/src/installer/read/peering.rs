@@ -1,0 +1,231 @@
+//! `--peer`: the values of a gateway on a machine that runs Choria's broker.
+
+use std::net::SocketAddr;
+
+use antiphon_core::{Endpoint, GatewayId, RegionId};
+use antiphon_identity::TrustBundle;
+use toml_edit::DocumentMut;
+
+use super::{
+    choria::Choria,
+    listen,
+    peer_ca::{self, PeerCa},
+    site::{Site, show},
+};
+use crate::{
+    Failure,
+    identity::holder::{LINK_PORT, check_dialable},
+    installer::{
+        Args, args, document,
+        folder::Folder,
+        record::{Options, Record},
+        removal::Removal,
+        stop,
+    },
+};
+
+/// The name of the fabric. It is constant, because the regions share nothing to derive one from.
+pub(crate) const FABRIC_DEFAULT: &str = "choria";
+
+/// The values from Choria's and Puppet's files, and from the options of this run and of earlier ones.
+pub(crate) struct Peering {
+    pub(crate) region: RegionId,
+    pub(crate) gateway: GatewayId,
+    pub(crate) advertise: Endpoint,
+    pub(crate) listen: SocketAddr,
+    pub(crate) options: Options,
+    pub(crate) site: Site,
+    pub(crate) peer_cas: Vec<PeerCa>,
+    pub(crate) removal: Removal,
+    /// The record of the last run, unless this one starts afresh.
+    pub(crate) previous: Option<Record>,
+}
+
+impl Peering {
+    /// Finds and prints all values. `installed` is the installation that this run changes.
+    pub(crate) async fn read(
+        args: &Args,
+        folder: &Folder,
+        installed: Option<(Record, &DocumentMut)>,
+    ) -> Result<Self, Failure> {
+        let removal = match &installed {
+            Some((last, document)) => Removal::find(args, last, document)?,
+            None if args.peers.remove.is_empty() => Removal::default(),
+            None => {
+                return Err(stop(
+                    "--remove changes an installed gateway, and cannot be used with --force",
+                ));
+            }
+        };
+        let previous = installed.map(|(last, _)| last);
+        let region = region(args, previous.as_ref())?;
+        let mut options = previous.as_ref().map(|last| last.options.clone()).unwrap_or_default();
+        options.remove(&removal);
+        options.apply(args)?;
+        options.check_peers(&region)?;
+
+        let choria = Choria::read(&options)?;
+        if previous.is_none() && options.servers.is_none() {
+            choria.require_no_obstacle()?;
+        }
+        let known = previous.as_ref().map(|last| last.certnames.clone()).unwrap_or_default();
+        let site = Box::pin(Site::find(choria, &options, &known)).await?;
+        require_other_hosts(&site, &options, &removal)?;
+        if args.peers.own_certificate {
+            options.own_certificates.insert(site.host.clone());
+        }
+
+        // The name stays when siblings come and go, because the gateway's state is stored under it.
+        let named = options.gateway.as_ref().or(previous.as_ref().map(|last| &last.gateway));
+        let gateway = named.cloned().map_or_else(|| gateway_name(&region, &site), Ok)?;
+        let advertise = match options.advertise.clone() {
+            Some(address) => address,
+            None => args::address(&site.host, LINK_PORT).map_err(stop)?,
+        };
+        check_dialable("--advertise", &advertise)?;
+        let last_listen = previous.as_ref().and_then(|last| last_listen(last, &advertise));
+        let listen = match last_listen {
+            // Another answer of the name server must not restart a gateway that works.
+            Some(address) if args.advertise.is_none() => address,
+            Some(_) | None => listen::address(&advertise).await,
+        };
+        let mut peering = Self {
+            region,
+            gateway,
+            advertise,
+            listen,
+            options,
+            site,
+            peer_cas: Vec::new(),
+            removal,
+            previous,
+        };
+        peering.show_names();
+        peering.read_peer_cas(args, folder)?;
+        Ok(peering)
+    }
+
+    /// Returns true if this run adds the gateway, or changes the CA of its region.
+    pub(crate) fn is_new(&self, region: &RegionId, gateway: &Endpoint) -> bool {
+        let known = self.previous.as_ref().and_then(|last| last.options.peers.get(region));
+        !known.is_some_and(|known| known.contains(gateway))
+            || self.peer_cas.iter().any(|peer| peer.region == *region && peer.is_new)
+    }
+
+    pub(crate) fn fabric(&self) -> &str {
+        self.options.fabric.as_ref().map_or(FABRIC_DEFAULT, RegionId::as_str)
+    }
+
+    /// Returns the gateway's own region, and then its peers.
+    pub(crate) fn regions(&self) -> impl Iterator<Item = &RegionId> {
+        [&self.region].into_iter().chain(self.options.peers.keys())
+    }
+
+    /// Returns the siblings' addresses for links, on the assumption that they use this gateway's port.
+    pub(crate) fn sibling_addresses(&self) -> Vec<Endpoint> {
+        let hosts = self.site.siblings.iter();
+        hosts.filter_map(|host| args::address(host, self.advertise.port()).ok()).collect()
+    }
+
+    /// Returns the state for the next run.
+    pub(crate) fn record(&self) -> Record {
+        Record {
+            region: self.region.clone(),
+            gateway: self.gateway.clone(),
+            generated: self.generated(),
+            options: self.options.clone(),
+            certnames: self.site.certnames.clone(),
+        }
+    }
+
+    fn show_names(&self) {
+        let Options { fabric, gateway, advertise, .. } = &self.options;
+        show("fabric", self.fabric(), if fabric.is_some() { "--fabric" } else { "the default" });
+        show(
+            "gateway",
+            &self.gateway,
+            if gateway.is_some() { "--gateway" } else { "region and host" },
+        );
+        show(
+            "advertise",
+            &self.advertise,
+            if advertise.is_some() { "--advertise" } else { "the host" },
+        );
+    }
+
+    fn read_peer_cas(&mut self, args: &Args, folder: &Folder) -> Result<(), Failure> {
+        for region in &self.options.own_cas {
+            let given = args.peers.peer_ca.iter().rfind(|(named, _)| named == region);
+            let peer = PeerCa::read(region, given.map(|(_, file)| file.as_path()), folder)?;
+            peer.require_other_than(&self.site.sources.ca)?;
+            self.peer_cas.push(peer);
+        }
+        let own = TrustBundle::from_file(&self.site.sources.ca).map_err(Failure::usage)?;
+        let bundles = self.peer_cas.iter().map(|peer| &peer.bundle).chain([&own]);
+        if let Some(name) = peer_ca::shared_name(bundles)
+            && !self.link_crls().is_empty()
+        {
+            return Err(stop(format_args!(
+                "two CAs are named {name}, so the CRL of one would block the gateways of the other: \
+                 add --no-crl in all regions. Links then accept revoked certificates of the named hosts"
+            )));
+        }
+        Ok(())
+    }
+}
+
+/// Fails if `--peer` names a host of this cluster, or `--remove` this machine.
+fn require_other_hosts(site: &Site, options: &Options, removal: &Removal) -> Result<(), Failure> {
+    if removal.hosts.contains(&site.host) {
+        return Err(stop(format_args!(
+            "--remove {}: this is the gateway's own host: run the command on the other brokers, and \
+             here systemctl disable --now antiphon-gateway",
+            site.host
+        )));
+    }
+    match options.gateways().find(|(_, peer)| site.hosts().contains(peer.host())) {
+        Some((peer, own)) => Err(stop(format_args!(
+            "--peer {peer}: {} is a broker of this cluster: name this data centre with --region, \
+             and the brokers of the other one with --peer",
+            own.host()
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn region(args: &Args, previous: Option<&Record>) -> Result<RegionId, Failure> {
+    match (args.region.as_ref(), previous.map(|last| &last.region)) {
+        (Some(given), Some(installed)) if given != installed => Err(stop(format_args!(
+            "--region {given}: this machine is a gateway of {installed}: to start again without the \
+             earlier options and edits, add --force"
+        ))),
+        (Some(region), _) | (None, Some(region)) => Ok(region.clone()),
+        (None, None) => {
+            Err(stop("missing: --region NAME, a name of your choice for this data centre"))
+        }
+    }
+}
+
+/// Returns a name that is unique in the fabric. It begins with the region, because the brokers of
+/// different regions often have the same short host name.
+fn gateway_name(region: &RegionId, site: &Site) -> Result<GatewayId, Failure> {
+    let prefix = format!("{region}-");
+    let short = |host: &str| {
+        let label = host.split('.').next().unwrap_or(host);
+        label.strip_prefix(&prefix).unwrap_or(label).to_owned()
+    };
+    let is_taken = site.siblings.iter().any(|sibling| short(sibling) == short(&site.host));
+    let name = if is_taken { site.host.replace('.', "-") } else { short(&site.host) };
+    format!("{prefix}{name}").parse::<GatewayId>().map_err(|error| {
+        stop(format_args!(
+            "cannot name the gateway after its host: {error}: give --gateway {region}-1"
+        ))
+    })
+}
+
+/// Returns the address to listen on that the last run chose, if it advertised the same address.
+fn last_listen(last: &Record, advertise: &Endpoint) -> Option<SocketAddr> {
+    let generated: DocumentMut = last.generated.parse().ok()?;
+    let value = |key: &str| document::get(&generated, &["link", key])?.as_str();
+    if value("advertise")? == advertise.to_string() { value("listen")?.parse().ok() } else { None }
+}

@@ -1,0 +1,151 @@
+//! The consequences of the configuration that is in force.
+
+use antiphon_gateway::config::{Config, Teams};
+
+use super::{callers, commands};
+use crate::{
+    installer::{
+        AGAIN, folder,
+        plan::{Plan, Run, certificates::OwnCertificate},
+        read::peering::Peering,
+    },
+    output::human,
+};
+
+/// Returns the paragraphs that explain what the gateway does for the region.
+pub(crate) fn consequences(plan: &Plan<'_>, config: &Config) -> Vec<String> {
+    let mut paragraphs = Vec::new();
+    if let Some(peering) = &plan.peering {
+        paragraphs.extend(broker(peering, config));
+    }
+    paragraphs.extend(callers::describe(plan, config));
+    paragraphs.push(reach(plan, config));
+    if plan.run != Run::Later || plan.orders_transit {
+        paragraphs.push(transit(config));
+    }
+    paragraphs.extend(own_certificate(plan));
+    paragraphs
+}
+
+/// Returns the warnings about keys that the gateway should not have, and about callers.
+pub(crate) fn warnings(plan: &Plan<'_>, config: &Config) -> Vec<String> {
+    let mut warnings = callers::warnings(plan, config);
+    if config.link.tls.files.load().is_ok_and(|own| own.may_sign_certificates()) {
+        let options = if plan.peering.is_some() {
+            "--own-certificate"
+        } else {
+            "--certificate FILE --key FILE"
+        };
+        warnings.push(format!(
+            "the gateway's user has a copy of a key that may sign certificates at Puppet's CA \
+             (pp_cli_auth): give the gateway another one with {AGAIN} {options}"
+        ));
+    }
+    let key = plan.folder.file(folder::VOUCH_KEY);
+    if config.vouch.is_none() && key.exists() {
+        warnings.push(format!(
+            "{} can command every node, and is no longer used: delete it and {}, unless another CA will join",
+            key.display(),
+            folder::VOUCH_CERTIFICATE
+        ));
+    }
+    warnings
+}
+
+fn broker(peering: &Peering, config: &Config) -> Vec<String> {
+    let mut paragraphs = Vec::new();
+    if config.broker.monitors.is_empty() {
+        paragraphs.push(format!(
+            "The gateway has no monitors. So requests for single nodes of other regions come here too, \
+             requests to service agents stay in their region, and antiphon nodes and check see less. \
+             Monitoring has no login: to use it, limit its port to this cluster with a firewall, set \
+             choria::broker::stats_listen_address and stats_port in Hiera, and run: {AGAIN}"
+        ));
+    }
+    if peering.site.choria.has_federation_broker() {
+        paragraphs.push(
+            "This machine runs a Federation Broker, so federated clients are left to it. Their \
+             requests pass no halt or policy: see docs/migration.md"
+                .to_owned(),
+        );
+    }
+    paragraphs
+}
+
+fn reach(plan: &Plan<'_>, config: &Config) -> String {
+    let regions = match config.naming.names.len() {
+        _ if plan.has_list() || plan.peering.is_none() => "all regions",
+        1 => return "The gateway has no other region, so no request crosses.".to_owned(),
+        2 => "both regions",
+        _ => "all regions",
+    };
+    let observed = config.observe.clone().unwrap_or_default();
+    let forwarded = &config.export - &observed;
+    if forwarded.is_empty() {
+        return format!(
+            "The gateway only observes: antiphon observe shows what would cross. To let requests \
+             without a filter run in {regions}, run at each gateway:\n  {AGAIN} --forward"
+        );
+    }
+    let used = plan.peering.iter().flat_map(|peering| peering.site.choria.collectives().value);
+    let local: Vec<_> =
+        used.filter(|used| forwarded.iter().all(|name| name.as_str() != used)).collect();
+    let forwarded = human::list(forwarded);
+    let mut text = if local.is_empty() {
+        format!(
+            "While the regions are linked, requests to {forwarded} without a filter run in {regions}"
+        )
+    } else {
+        format!(
+            "Requests to {} stay in their region. Only those to {forwarded} cross",
+            human::list(local)
+        )
+    };
+    if let Some(file) = &config.policy.file {
+        text += &format!(", as far as {} allows", file.display());
+    }
+    text += &format!(
+        ".\n  To observe first or go back, at each gateway:  {AGAIN} --observe\n  \
+         To stop the gateway:  systemctl disable --now antiphon-gateway"
+    );
+    if config.federation.contains_key(config.region.as_str()) {
+        text += &format!(
+            "\n  To ask one region:  choria req --federations {}, with the client's own brokers in \
+             plugin.choria.federation_middleware_hosts",
+            config.region
+        );
+    }
+    text
+}
+
+fn transit(config: &Config) -> String {
+    if !config.transit {
+        return format!(
+            "Transit is off: this region carries no messages between others, even if their line fails. \
+             To allow that, at each of its gateways: {AGAIN} --transit"
+        );
+    }
+    let others = match config.policy.teams {
+        Teams::One => "others",
+        Teams::Separate => "others that accept it as a carrier",
+    };
+    format!(
+        "Transit is on: this region carries messages between {others}, such as when their line fails. \
+         To end that, at each of its gateways: {AGAIN} --no-transit"
+    )
+}
+
+fn own_certificate(plan: &Plan<'_>) -> Option<String> {
+    const IN_USE: &str =
+        "The gateway uses a certificate of its own, and has no copy of the agent's key.";
+    let steps = commands::for_own_certificate(plan, plan.peering.as_deref()?);
+    match plan.own_certificate {
+        OwnCertificate::Unused => None,
+        OwnCertificate::Prepared => Some(format!(
+            "The gateway's own certificate is signed, but not used yet. {steps}\n\
+             Then, to switch and to delete the copy of the agent's key, here:\n  {AGAIN} --own-certificate"
+        )),
+        OwnCertificate::InUse if plan.run == Run::First => Some(format!("{IN_USE} {steps}")),
+        OwnCertificate::Switching | OwnCertificate::InUse => Some(IN_USE.to_owned()),
+    }
+}

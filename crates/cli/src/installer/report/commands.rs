@@ -1,0 +1,112 @@
+//! The commands that the operator must run on other machines.
+
+use antiphon_core::{Endpoint, RegionId};
+
+use crate::{
+    identity::holder::LINK_PORT,
+    installer::{
+        AGAIN,
+        folder::ca_name,
+        plan::Plan,
+        read::{
+            peer_ca::EXPORT,
+            peering::{FABRIC_DEFAULT, Peering},
+        },
+    },
+    output::{CommandLine, human},
+};
+
+/// Returns the steps that make peers and siblings accept the gateway's own certificate.
+pub(crate) fn for_own_certificate(plan: &Plan<'_>, peering: &Peering) -> String {
+    let Peering { region, site, options, advertise, .. } = peering;
+    let name = options.certname(&site.host);
+    if plan.has_list() {
+        return format!(
+            "The list of regions must have the name {name}:\n  antiphon region update {region} --name {name}"
+        );
+    }
+    let mut text = format!(
+        "Other gateways must accept the name {name}. They still dial {}, so DNS needs no change.\n\
+         On each broker of the other regions:\n  {AGAIN} --peer {region}={}",
+        site.host,
+        with_port(&name, advertise)
+    );
+    if !site.siblings.is_empty() {
+        text += &format!("\nOn each other broker of {region}:\n  {AGAIN} --sibling {name}");
+    }
+    text
+}
+
+/// Returns the steps that make the brokers of a peer link with this region.
+pub(crate) fn for_peer(peering: &Peering, peer: &RegionId) -> String {
+    let mut text = String::new();
+    if peering.options.own_cas.contains(peer) {
+        text = format!(
+            "Make this public file on this region's Puppet Server, and copy it to the brokers of {peer}:\n  {EXPORT} > {}\n",
+            ca_name(&peering.region)
+        );
+    }
+    let command = peer_command(peering, peer);
+    text += &format!("As root on each broker machine of {peer}, run:\n  {command}");
+    for (region, gateway) in peering.options.gateways() {
+        if region == peer && gateway.port() != LINK_PORT {
+            text += &format!("\nOn {}, add: --advertise {gateway}", gateway.host());
+        }
+    }
+    text
+}
+
+pub(crate) fn peer_command(peering: &Peering, peer: &RegionId) -> CommandLine {
+    let options = &peering.options;
+    let mut line = CommandLine::new(AGAIN).option("--region", peer);
+    for region in peering.regions().filter(|region| *region != peer) {
+        let hosts: Vec<_> = match options.peers.get(region) {
+            // The region is left only with hosts that the operator has added by hand.
+            Some(gateways) if gateways.is_empty() => continue,
+            Some(gateways) => gateways
+                .iter()
+                .map(|gateway| with_port(&options.certname(gateway.host()), gateway))
+                .collect(),
+            None => peering
+                .site
+                .hosts()
+                .iter()
+                .map(|host| with_port(&options.certname(host), &peering.advertise))
+                .collect(),
+        };
+        line = line.option("--peer", format_args!("{region}={}", hosts.join(",")));
+        if authorities(peering, region) != authorities(peering, peer) {
+            line = line.option("--peer-ca", format_args!("{region}={}", ca_name(region)));
+        }
+    }
+    if peering.fabric() != FABRIC_DEFAULT {
+        line = line.option("--fabric", peering.fabric());
+    }
+    for collective in options.collectives.iter().flatten() {
+        line = line.option("--collective", collective);
+    }
+    for (is_set, flag) in [
+        (options.separate_teams, "--separate-teams"),
+        (options.no_crl, "--no-crl"),
+        (options.observe, "--observe"),
+    ] {
+        if is_set {
+            line = line.words(flag);
+        }
+    }
+    line
+}
+
+/// Returns the fingerprints of a region's CAs; `None` if it has the CA of this machine.
+fn authorities(peering: &Peering, region: &RegionId) -> Option<String> {
+    let peer = peering.peer_cas.iter().find(|peer| peer.region == *region)?;
+    Some(human::list(peer.bundle.authorities().map(|ca| ca.fingerprint)))
+}
+
+/// Returns a host with the port of `address`, unless that is the default.
+fn with_port(host: &str, address: &Endpoint) -> String {
+    match address.port() {
+        LINK_PORT => host.to_owned(),
+        port => format!("{host}:{port}"),
+    }
+}

@@ -1,0 +1,76 @@
+//! The difference between the configurations before and after a run.
+
+use antiphon_admin::KeyChange;
+use antiphon_gateway::config;
+
+use crate::{
+    installer::{
+        AGAIN,
+        document::{get, texts},
+        plan::{Plan, Run},
+    },
+    output::{CommandLine, human},
+};
+
+/// The keys and tables that restrict nothing, or that the options of each fresh start must name. Any
+/// other key counts as a guard, so that a new one cannot be overlooked.
+const NOT_GUARDS: [&str; 12] = [
+    "fabric",
+    "region",
+    "gateway",
+    "broker.servers",
+    "broker.monitors",
+    "drain",
+    "federation",
+    "identity.names",
+    "link.advertise",
+    "link.seeds",
+    "log",
+    "transit",
+];
+
+/// Returns the keys that the run changes, as a reload compares them.
+pub(crate) fn changes(plan: &Plan<'_>) -> Vec<KeyChange> {
+    config::changes(&plan.before.to_string(), &plan.document.to_string()).unwrap_or_default()
+}
+
+/// Returns a warning for each loss that the operator may not have intended.
+pub(crate) fn warnings(plan: &Plan<'_>) -> Vec<String> {
+    let mut warnings = Vec::from_iter(lost_collectives(plan));
+    if plan.run == Run::Afresh {
+        warnings.extend(changes(plan).iter().filter_map(dropped_guard));
+    }
+    warnings
+}
+
+fn lost_collectives(plan: &Plan<'_>) -> Option<String> {
+    let [mut lost, after] = [&plan.before, &plan.document]
+        .map(|document| texts(get(document, &["export", "collectives"])));
+    lost.retain(|name| !after.contains(name));
+    let all = lost.iter().chain(&after);
+    let command = all.fold(CommandLine::new(AGAIN), |line, name| line.option("--collective", name));
+    (!lost.is_empty()).then(|| {
+        format!("requests to {} no longer cross: to keep them, run {command}", human::list(&lost))
+    })
+}
+
+fn dropped_guard(KeyChange { key, before, after, .. }: &KeyChange) -> Option<String> {
+    let before = before.as_deref()?;
+    let mut rests = NOT_GUARDS.iter().filter_map(|listed| key.strip_prefix(listed));
+    if before == "[]" && after.is_some()
+        || rests.any(|rest| rest.is_empty() || rest.starts_with('.'))
+    {
+        return None;
+    }
+    let consequence = match key.as_str() {
+        "observe" | "separate_teams" if before == "false" || after.as_deref() == Some("true") => {
+            return None;
+        }
+        "observe" => ", so requests cross now: to go back, give --observe",
+        "separate_teams" => {
+            ", so other regions may do more here: to go back, give --separate-teams"
+        }
+        _ => "",
+    };
+    Some(format!("--force has dropped {key} = {before}{consequence}"))
+}
