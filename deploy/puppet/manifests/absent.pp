@@ -11,6 +11,7 @@ class antiphon::absent {
   $files = [
     'gateway.toml', 'install.toml', 'sources.toml', 'puppet',
     'gateway.pem', 'gateway-key.pem', 'vouch.pem', 'vouch-key.pem', 'vouch-key.pending.pem',
+    'own.pem', 'own-key.pem', 'own-key.pending.pem',
   ]
   file { $files.map |$name| { "/etc/antiphon/${name}" }:
     ensure  => absent,

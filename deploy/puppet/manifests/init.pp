@@ -13,6 +13,7 @@
 #
 # @param peers
 #   The certnames of all brokers of each other region. An entry for this region is ignored, so all can share the value.
+#   A host that leaves this value is removed from the gateway. Peers that it never had stay.
 #
 # @param peer_cas
 #   The CA of each region that has another one, as PEM, best followed by its CRL. An entry for this region is ignored.

@@ -4,6 +4,7 @@
 class antiphon::join {
   $folder = '/etc/antiphon/puppet'
   $join = 'antiphon config new --install'
+  $peers = $antiphon::peers - $antiphon::region
   $cas = $antiphon::peer_cas - $antiphon::region
 
   file { $folder:
@@ -24,9 +25,32 @@ class antiphon::join {
     }
   }
 
+  # Each line is REGION=HOST, without a port and without the suffix of a gateway's own certificate.
+  $wanted = $peers.map |$name, $hosts| {
+    [$hosts].flatten.join(',').split(',').map |$host| {
+      "${name}=${host.strip.downcase.regsubst('(\.antiphon)?\.?(:\d+)?$', '')}\n"
+    }
+  }
+  file { "${folder}/wanted":
+    ensure  => file,
+    content => $wanted.flatten.join,
+    owner   => 'root',
+    group   => 'root',
+    mode    => '0644',
+    before  => Exec[$join],
+  }
+
+  # The file `added` has the peers that this class has named, so those of an operator stay. A run that failed may not
+  # have installed its peers, and the command refuses to remove an unknown one.
+  $find_removals = @("END"/L$)
+    \$(grep -vxFf ${folder}/wanted ${folder}/added | while IFS== read -r region host; do \
+    grep -qsF -e "\"\$host\"" -e "'\$host'" /etc/antiphon/gateway.toml && echo "--remove=\$host"; done)
+    |-END
+  $removals = if '--force' in $antiphon::options { '' } else { $find_removals }
+
   $arguments = [
     "--region=${antiphon::region}",
-    ($antiphon::peers - $antiphon::region).map |$name, $hosts| { "--peer=${name}=${[$hosts].flatten.join(',')}" },
+    $peers.map |$name, $hosts| { "--peer=${name}=${[$hosts].flatten.join(',')}" },
     $cas.keys.map |$name| { "--peer-ca=${name}=${folder}/${name}.pem" },
     $antiphon::observe ? { true => '--observe', default => '--forward' },
     # Puppet must not wait for an operator. The run after the signature resumes.
@@ -39,13 +63,21 @@ class antiphon::join {
   $checksum = "{ echo ${sha256($arguments)}; cat ${inputs} 2>/dev/null; } | sha256sum"
   $steps = [
     "rm -f ${folder}/applied",
+    "touch ${folder}/added",
+    "sort -u -o ${folder}/added ${folder}/added ${folder}/wanted",
     # In the locale C, Puppet fails at output that is not ASCII, such as the arrow of `systemctl enable`.
-    "{ ${join} ${arguments} && ${checksum} >${folder}/applied; } 2>&1 | tr -cd '\\n -~'",
-    "test -e ${folder}/applied",
+    "{ ${join} ${arguments} ${removals} && ${checksum} >${folder}/applied; } 2>&1 | tr -cd '\\n -~'",
+    "test -e ${folder}/applied && cp ${folder}/wanted ${folder}/added",
   ]
+  $is_current = [
+    "test -e /etc/antiphon/gateway.toml -a -e ${folder}/added",
+    "test \"\$(${checksum})\" = \"\$(cat ${folder}/applied)\"",
+    # An installed gateway switches to its own certificate only in a second run.
+    if '--own-certificate' in $antiphon::options { 'grep -qF /etc/antiphon/own.pem /etc/antiphon/sources.toml' } else { [] },
+  ].flatten
   exec { $join:
     command   => $steps.join('; '),
-    unless    => "test -e /etc/antiphon/gateway.toml && test \"\$(${checksum})\" = \"\$(cat ${folder}/applied)\"",
+    unless    => $is_current.join(' && '),
     path      => ['/usr/sbin', '/usr/bin', '/sbin', '/bin'],
     provider  => shell,
     logoutput => true,
