@@ -155,9 +155,12 @@ impl Walk {
         let [port, monitor] = self.brokers[region];
         let broker = format!("localhost:{port} --monitor http://127.0.0.1:{monitor}");
         script = script.replace(&format!("broker.{region}.example.net"), &broker);
-        for installed in ["--install", "/etc/antiphon/gateway.toml"] {
-            script = script.replace(installed, &format!("{machine}.toml"));
-        }
+        // A later run needs the package's folder, so `tests/package/two-regions` tests the real one.
+        let forward =
+            format!("sed -i '/^observe/s/true/false/' {machine}.toml; antiphon gateway reload");
+        script = script
+            .replace("antiphon config new --install --forward", &forward)
+            .replace("--install", &format!("{machine}.toml"));
         for (gateway, port) in &self.links {
             let option = format!("--certificate {gateway}.pem");
             script = script

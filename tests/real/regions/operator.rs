@@ -114,7 +114,8 @@ impl Operator {
 
     /// Runs a block like [`Self::follow`], through this gateway unless a comment names another.
     pub(crate) async fn follow_at(&mut self, mark: &str, usual: &str) -> String {
-        let block = blocks("regions.md", &[mark]).replace("\\\n", " ");
+        let pages = ["regions.md", "choria.md"].map(|page| blocks(page, &[mark]));
+        let block = pages.concat().replace("\\\n", " ");
         let (mut comment, mut commands, mut messages) = ("", 0, String::new());
         for line in block.lines() {
             if line.starts_with('#') {
