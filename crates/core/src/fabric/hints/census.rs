@@ -33,7 +33,7 @@ pub(crate) struct Census {
     comparable_from: Duration,
     /// The nodes that have announced their stop and no start since, with the time.
     stopped: BTreeMap<IdentityHash, Duration>,
-    /// True if the broker has denied the subscription to shutdown events, or there is none.
+    /// True if this gateway does not subscribe to shutdown events, or the broker denies that.
     pub(crate) misses_shutdowns: bool,
     /// The current loss, with its latest end on the monotonic clock.
     loss: Option<(NodeLoss, Duration)>,
