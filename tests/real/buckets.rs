@@ -305,7 +305,7 @@ mod upgrade {
         for _ in 0..20 {
             home.put("first", "2".into()).await.unwrap();
         }
-        until_current(&fabric, "us", 20).await;
+        until_printed(fabric.lab.gateway("us-1").unwrap(), &["status"], "differs in 4 keys").await;
         let before = writes().await;
         fabric.restart_as("us-1", &present).await;
         until_printed(fabric.lab.gateway("us-1").unwrap(), &["status"], "differs in 4 keys").await;

@@ -157,7 +157,7 @@ mod upgrade {
 
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
-    async fn previous_release_takes_revocations_until_it_is_full_and_is_named_then() {
+    async fn previous_release_takes_merged_revocations() {
         let previous = std::env::var("PREVIOUS").expect("PREVIOUS is the path of a program");
         let revoke = format!("{REVOKE_CRL} --wait 60s");
         let mut operator = Operator::with_two_regions().await;
@@ -167,11 +167,9 @@ mod upgrade {
         expect(&operator, "eu-1", &revoke, (0, &["4 of 4"])).await;
 
         write_crl(&operator, &["first", "second"]);
-        expect(&operator, "eu-2", &revoke, (64, &["no room", "ask a newer gateway"])).await;
-        let named = ["eu-2: does not apply the change: its list has no room", "3 of 4"];
-        expect(&operator, "eu-1", &revoke, (2, &named)).await;
+        expect(&operator, "eu-1", &revoke, (0, &["4 of 4"])).await;
 
-        // Once its stored list is merged, the previous release has room again.
+        // Each release opens the list that the other one has stored.
         restart_eu_2_as(&mut operator, &antiphon_tests::program()).await;
         expect(&operator, "eu-1", &revoke, (0, &["4 of 4"])).await;
         restart_eu_2_as(&mut operator, previous.as_ref()).await;

@@ -1,19 +1,23 @@
 //! Tests with real gateways of earlier releases in the fabric of this build.
 
-use std::{env, fs, path::PathBuf, time::Duration};
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
+use antiphon_gateway::{Daemon, real_environment, stored_link_rules};
 use antiphon_lab::{pki::Profile, wait};
 use antiphon_tests::{Fabric, Load, program, run};
+use tokio::time::timeout;
 
 use crate::real::{
-    lasting_halts::{at, exiting_with, until_halted},
+    lasting_halts::{at, until_halted},
     long::rolling::RATE,
 };
 
 /// The environment variable with the path of the previous release's `antiphon` binary.
 const PREVIOUS: &str = "PREVIOUS";
-/// The same for a binary of 0.2.0.
-const OUTDATED: &str = "OUTDATED";
 const PATIENCE: Duration = Duration::from_secs(30);
 const GATEWAYS: [&str; 4] = ["eu-1", "eu-2", "us-1", "us-2"];
 
@@ -58,7 +62,6 @@ async fn an_upgrade_and_the_way_back_lose_and_double_nothing() {
     fabric.conserved().await;
 }
 
-/// A gateway of 0.3.0 does not know that orders are signed again, and computes other checksums then.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
 async fn a_renewal_beside_the_previous_release_spreads_and_is_no_disagreement() {
@@ -74,8 +77,6 @@ async fn a_renewal_beside_the_previous_release_spreads_and_is_no_disagreement() 
     at(&fabric, "us-1", "halt --caller choria=lifted --forever --wait 30s").await;
     at(&fabric, "eu-1", "resume --caller choria=lifted --wait 30s").await;
     at(&fabric, "eu-1", "halt --caller choria=always --forever --wait 30s").await;
-    let refused = exiting_with(2, &fabric, "us-1", "resume --own --caller choria=always").await;
-    assert!(refused.contains("need a gateway of 0.4.0"), "{refused}");
 
     fabric.restart("eu-1").await;
     for _ in 0..2 {
@@ -111,9 +112,19 @@ fn signatures_of_eu(fabric: &Fabric, gateway: &str) -> Vec<serde_json::Value> {
         .collect()
 }
 
+/// Runs a gateway in this process, whose hello and adverts have the version 0.3.0.
+async fn start_outdated(file: &Path) -> Daemon {
+    let mut config = antiphon_gateway::config::check(file).unwrap();
+    config.core.contact.version = "0.3.0".to_owned();
+    let rules = stored_link_rules(&config).unwrap();
+    let mut environment = Box::pin(real_environment(&config, rules)).await.unwrap();
+    environment.state = None;
+    Box::pin(Daemon::start(config, environment)).await.unwrap()
+}
+
 /// `ap-1` dials `eu-1`, and its adverts also arrive there through `us-1`, which links with both.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs two earlier releases: make test-upgrade PREVIOUS=FILE OUTDATED=FILE"]
+#[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
 async fn an_outdated_gateway_is_refused_with_advice_until_it_is_upgraded() {
     const ADVICE: &str = "runs 0.3.0 or earlier: upgrade it to 0.4.0 first";
     let mut fabric = Fabric::up(|options| (options.regions, options.gateways) = (3, 1)).await;
@@ -124,7 +135,9 @@ async fn an_outdated_gateway_is_refused_with_advice_until_it_is_upgraded() {
     let mut settings: toml::Table = fs::read_to_string(file).unwrap().parse().unwrap();
     settings["link"]["seeds"].as_array_mut().unwrap().push(seed.into());
     fs::write(file, settings.to_string()).unwrap();
-    fabric.restart_as("ap-1", &program_in(OUTDATED)).await;
+    let file = file.to_owned();
+    fabric.lab.gateway_mut("ap-1").unwrap().process_mut().kill();
+    let outdated = start_outdated(&file).await;
 
     for place in ["place=\"link\"", "place=\"advert\""] {
         let labels = [place, "kind=\"version\""];
@@ -147,7 +160,11 @@ async fn an_outdated_gateway_is_refused_with_advice_until_it_is_upgraded() {
         assert!(shown.contains(&format!("refuses ap-1, which {ADVICE}")), "{shown}");
     }
 
-    fabric.restart_as("ap-1", &program_in(PREVIOUS)).await;
+    run(&["drain", "--admin", &fabric.lab.gateway("ap-1").unwrap().admin()]).await;
+    timeout(2 * PATIENCE, outdated.wait()).await.unwrap().unwrap();
+    let upgraded = fabric.lab.gateway_mut("ap-1").unwrap();
+    upgraded.process_mut().replace_program(&program_in(PREVIOUS));
+    upgraded.start().await.unwrap();
     fabric.whole().await;
     let gone =
         wait::until(PATIENCE, async || (!words_of("status").await.contains(ADVICE)).then_some(()));

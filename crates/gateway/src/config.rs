@@ -286,7 +286,7 @@ impl Config {
             incarnation,
             contact: antiphon_core::Contact {
                 endpoint: self.link.advertise.clone(),
-                version: env!("CARGO_PKG_VERSION").to_owned(),
+                version: self.core.contact.version.clone(),
             },
             vouch_for: vouch.iter().flat_map(|vouch| vouch.regions()).cloned().collect(),
             vouch_rate: vouch.and_then(|vouch| vouch.rate).unwrap_or(self.core.vouch_rate),

@@ -82,7 +82,7 @@ pub enum LinkSource {
 /// The reason why the environment could not be created.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub(crate) enum EnvironmentError {
+pub enum EnvironmentError {
     /// The address for links is already in use, or is not an address of this host.
     #[error("link.listen: cannot listen on {address}")]
     Listen {
@@ -107,10 +107,7 @@ pub(crate) enum EnvironmentError {
 
 /// Binds the address for links and starts to connect to the broker. If Vault issues our certificate
 /// and there is none yet, first waits for one as long as it takes.
-pub(crate) async fn real(
-    config: &Config,
-    rules: LinkRules,
-) -> Result<Environment, EnvironmentError> {
+pub async fn real(config: &Config, rules: LinkRules) -> Result<Environment, EnvironmentError> {
     let mut enrolment = keeper(config, rules)?;
     if let Some(keeper) = &mut enrolment {
         Box::pin(keeper.first()).await;

@@ -40,6 +40,6 @@ pub use credentials::{
     vouch,
 };
 pub use daemon::{Daemon, DaemonError, StartError, stored_link_rules};
-pub use environment::{Environment, LinkSource};
+pub use environment::{Environment, EnvironmentError, LinkSource, real as real_environment};
 pub use operator::{admin, http::HttpError, policies};
 pub use run::{RunPurpose, run};

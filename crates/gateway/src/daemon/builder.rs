@@ -71,7 +71,7 @@ impl Builder {
             endpoint: config.link.advertise.clone(),
             reach: config.reach,
             state: GatewayState::Starting,
-            version: env!("CARGO_PKG_VERSION").to_owned(),
+            version: config.core.contact.version.clone(),
         };
         let author =
             Author { region: member.region.clone(), gateway: member.gateway.clone(), clock };

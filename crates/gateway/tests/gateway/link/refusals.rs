@@ -117,11 +117,22 @@ async fn a_protocol_that_we_do_not_speak_is_refused() {
 
 #[tokio::test]
 async fn an_outdated_gateway_is_refused_with_advice_whichever_side_dials() {
+    is_refused_as_outdated(|own| *own = recorded_hello(&own.hello.endpoint)).await;
     is_refused_as_outdated(|own| own.hello.version = "0.3.0".to_owned()).await;
     is_refused_as_outdated(|own| {
         own.features.remove(antiphon_proto::ADVERT_CHAINS);
     })
     .await;
+}
+
+/// Returns the hello of 0.1.0, with another address.
+fn recorded_hello(endpoint: &Endpoint) -> Greeting {
+    let text = include_str!("../../../../proto/tests/proto/recorded/hello.hex").replace('\n', "");
+    let byte = |index| u8::from_str_radix(&text[index..index + 2], 16).unwrap();
+    let bytes: Bytes = (0..text.len()).step_by(2).map(byte).collect();
+    let mut hello: antiphon_proto::v1::Hello = prost::Message::decode(bytes).unwrap();
+    hello.endpoint = endpoint.to_string();
+    hello.try_into().unwrap()
 }
 
 async fn is_refused_as_outdated(age: fn(&mut antiphon_proto::Greeting)) {
