@@ -56,6 +56,13 @@ class Site:
         certificate = ssldir / f"certs/{ssldir.name}.pem"
         return self.eu.antiphon("identity", "verify", certificate, "--config", self.eu.config(), code=code)
 
+    def require_refusal(self, ssldir: Path, *expected: str) -> None:
+        """Connects to a pod with a node's certificate, and requires these texts from the check there."""
+        files = f"-cert {ssldir}/certs/{ssldir.name}.pem -key {ssldir}/private_keys/{ssldir.name}.pem"
+        connect = f"openssl s_client -quiet -alpn h2 -connect eu-0.fabric.example.net:7440 {files}"
+        require(self.centres["us"].outside.run(*connect.split(), code=1), "alert")
+        soon(lambda: require(self.eu.antiphon("check", "--strict", "-o", "short", code=1), ssldir.name, *expected))
+
 
 def each_region_works_alone(site: Site) -> None:
     for region in site.centres:
@@ -130,7 +137,15 @@ def audit_log_names_the_person_for_both_clients(site: Site) -> None:
 def node_with_a_uri_is_refused(site: Site) -> None:
     for region in ("eu", "us", "invented"):
         node = site.issuer.enrol("db.example.net", f"URI:antiphon://choria/{region}")
-        require(site.verify(node, code=2), "db.example.net", region)
+        require(site.verify(node, code=2), "is not named as a gateway")
+        site.require_refusal(node, f"URI of region {region}")
+
+
+def advice_at_a_pod_names_values(site: Site) -> None:
+    site.require_refusal(site.issuer.enrol("new.example.net"), "peers", "helm upgrade")
+    advice = site.eu.antiphon("check", "-o", "short")
+    if "--install" in advice:
+        raise Failed(f"the advice is for a machine:\n{advice}")
 
 
 def stopped_region_gives_exit_code_2(site: Site) -> None:
@@ -164,6 +179,7 @@ STEPS = [
     jobs_run_everywhere,
     audit_log_names_the_person_for_both_clients,
     node_with_a_uri_is_refused,
+    advice_at_a_pod_names_values,
     stopped_region_gives_exit_code_2,
     root_in_vault_needs_puppets_bundle,
 ]
