@@ -69,7 +69,10 @@ impl Found<Vec<String>> {
 
 /// Prints a value with its source.
 pub(crate) fn show(label: &str, value: impl Display, source: &str) {
-    message(clean_line(&format!("{label:<12} {value}  ({source})")));
+    // The test harness does not capture messages, and the unit tests make hundreds of runs.
+    if !cfg!(test) {
+        message(clean_line(&format!("{label:<12} {value}  ({source})")));
+    }
 }
 
 impl Site {
