@@ -121,9 +121,9 @@ pub(crate) async fn start(
         Some(peering) => Box::pin(links::wait(peering, config, &mut gateway)).await?,
         None => Vec::new(),
     };
-    let report = Box::pin(settled(&mut gateway, &links)).await?;
+    Box::pin(settle(&mut gateway, &links)).await?;
     Box::pin(transit::follow_siblings(plan, config, &mut gateway)).await?;
-    Ok(Some(Running { report, reload, links }))
+    Ok(Some(Running { report: gateway.report().await?, reload, links }))
 }
 
 /// Deletes the files of removed regions and the CRLs of replaced CAs, unless another setting uses them.
@@ -172,8 +172,8 @@ async fn forget_removed(plan: &Plan<'_>, gateway: &mut AdminConnection) -> Resul
     Ok(())
 }
 
-/// Returns the gateway's report once the faults that follow each start have ended, or have lasted.
-async fn settled(gateway: &mut AdminConnection, links: &[Link]) -> Result<Report, Failure> {
+/// Waits until the faults that follow each start have ended, or have shown that they last.
+async fn settle(gateway: &mut AdminConnection, links: &[Link]) -> Result<(), Failure> {
     // Without its peers, a gateway has problems for which waiting does not help.
     let is_alone = !links.is_empty() && links.iter().all(|link| link.failure().is_some());
     let may_end = |fault: &Fault<'_>| {
@@ -186,7 +186,7 @@ async fn settled(gateway: &mut AdminConnection, links: &[Link]) -> Result<Report
     loop {
         let report = gateway.report().await?;
         if !report.faults().iter().any(may_end) || start.elapsed() > SETTLE_TIMEOUT {
-            return Ok(report);
+            return Ok(());
         }
         sleep(POLL).await;
     }

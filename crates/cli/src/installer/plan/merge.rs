@@ -29,7 +29,7 @@ pub(crate) fn merge(file: &mut dyn TableLike, change: Change<&dyn TableLike>) ->
             continue;
         }
         if key == ALLOW_KEY && is_narrowed(file.get(key), old) {
-            // A further pattern would admit callers whom the operator has excluded.
+            // A further pattern would admit callers that the operator has excluded.
             conflicts.push(key.to_owned());
         } else if let (Some(current), Some(new)) = (file.get_mut(key), new)
             && let Some(inner) = merge_parts(current, old, new)

@@ -1,4 +1,4 @@
-//! The callers of other CAs whom the configuration admits, and the names that the nodes see.
+//! The callers of other CAs that the configuration admits, and the names that the nodes see.
 
 use antiphon_gateway::{
     config::{Config, Teams},
