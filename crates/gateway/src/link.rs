@@ -61,7 +61,7 @@ pub use events::LinkEvents;
 pub use expand::{ExpandError, Expander, Frames};
 pub use handle::{LinkHandle, Links, start};
 pub use peer_certificates::PeerCertificates;
-pub use port::{LinkCommand, LinkEvent, Notary, Via};
+pub use port::{AdvertRefusal, LinkCommand, LinkEvent, Notary, Via};
 pub use proxy::{LinkProxy, ProxyLogin};
 pub(crate) use setup_error::SetupError;
 pub use stats::LinkCounters;

@@ -144,5 +144,5 @@ async fn advice_for_transit_ends_with_it_and_none_brings_back_a_retired_region()
     let refusals = ["it does not accept our certificate", "it knows no region"];
     operator.until_printed("ap-1", "antiphon links -o json", &refusals).await;
     let printed = operator.until_printed("eu-1", CHECK, &["checks:"]).await;
-    assert!(!printed.contains("--peer") && !printed.contains("refused a link"), "{printed}");
+    assert!(!printed.contains("--peer") && !printed.contains(" refused a"), "{printed}");
 }

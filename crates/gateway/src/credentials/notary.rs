@@ -14,6 +14,7 @@ use std::sync::{
 };
 
 use antiphon_core::{Advert, AdvertDraft, Beacon, GatewayId, Member, OriginKey, RegionId, Relayed};
+use antiphon_errors::with_sources;
 use antiphon_identity::{
     CertificateDer, Context, Credentials, Names, PeerIdentity, SignError, Signature,
     StatementVerifier, UnixTime,
@@ -28,7 +29,7 @@ use prost::Message;
 use self::verified_cache::VerifiedCache;
 use crate::{
     credentials::origin::{self, OriginPair},
-    link::port,
+    link::port::{self, AdvertRefusal},
 };
 
 /// Domain separator: signatures that were made for other purposes do not verify.
@@ -299,7 +300,7 @@ impl port::Notary for Notary {
         origin::verified_relayed(relayed)
     }
 
-    fn verify_advert(&self, sealed: Bytes) -> Result<Option<Advert>, String> {
+    fn verify_advert(&self, sealed: Bytes) -> Result<Option<Advert>, AdvertRefusal> {
         // The same advert may have arrived from another peer and been verified in the meantime.
         if let Some(known) = self.known_advert(&sealed) {
             return Ok(Some(known));
@@ -307,7 +308,9 @@ impl port::Notary for Notary {
         match self.open_advert(sealed) {
             Ok(advert) => Ok(Some(advert)),
             Err(StatementError::Malformed(error)) if error.problem == Problem::Newer => Ok(None),
-            Err(refused) => Err(refused.kind().to_owned()),
+            Err(refused) => {
+                Err(AdvertRefusal { kind: refused.kind(), detail: with_sources(&refused) })
+            }
         }
     }
 

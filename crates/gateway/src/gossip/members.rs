@@ -159,9 +159,9 @@ fn verify(
     }
     let sealed: Bytes = record::sealed(record)
         .ok_or_else(|| ("malformed", "the record is not base64, or is too long".to_owned()))?;
-    let member = notary
-        .open_endpoint(sealed)
-        .map_err(|refused: StatementError| (refused.kind(), refused.to_string()))?;
+    let member = notary.open_endpoint(sealed).map_err(|refused: StatementError| {
+        (refused.kind(), antiphon_errors::with_sources(&refused))
+    })?;
     if member.gateway.as_str() != &*id.node_id {
         return Err(("not-its-own", format!("the record belongs to {}", member.gateway)));
     }

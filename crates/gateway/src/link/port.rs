@@ -125,8 +125,8 @@ pub enum LinkEvent {
     AdvertsRefused {
         /// The link on which they arrived.
         link: LinkId,
-        /// The reason for each, as a stable word.
-        kinds: Vec<String>,
+        /// The reason for each.
+        refusals: Vec<AdvertRefusal>,
     },
     /// Gossip from a peer.
     Gossip {
@@ -142,10 +142,7 @@ pub enum LinkEvent {
 pub trait Notary: Send + Sync {
     /// Verifies the signed bytes of an advert, and returns it decoded. Returns `None` if only newer
     /// gateways know this kind of advert. Such an advert is neither used nor rejected.
-    ///
-    /// Returns the reason as a stable word: `untrusted`, `expired`, `not-its-own`, `malformed` and
-    /// others.
-    fn verify_advert(&self, sealed: Bytes) -> Result<Option<Advert>, String>;
+    fn verify_advert(&self, sealed: Bytes) -> Result<Option<Advert>, AdvertRefusal>;
 
     /// Returns the advert in these bytes if they were verified recently. This is cheap, and needs
     /// no thread of its own.
@@ -165,4 +162,13 @@ pub trait Notary: Send + Sync {
 
     /// Returns the key that signed such a message; `None` without a valid signature.
     fn origin_of_relayed(&self, relayed: &Relayed) -> Option<OriginKey>;
+}
+
+/// The reason why an advert is refused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AdvertRefusal {
+    /// A stable word: `untrusted`, `expired`, `not-its-own`, `malformed` and others.
+    pub kind: &'static str,
+    /// The reason for people, with the name or the CA that is unknown.
+    pub detail: String,
 }

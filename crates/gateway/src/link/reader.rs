@@ -23,7 +23,7 @@ use super::{
     entry_budget::EntryBudget,
     expand::{ExpandError, Expander, Frames},
     outbox::ControlItem,
-    port::LinkEvent,
+    port::{AdvertRefusal, LinkEvent},
     stats::Meter,
     stream::WireState,
 };
@@ -151,17 +151,18 @@ impl Reader<'_> {
 
     /// Passes on valid adverts. Every peer sends the same adverts, so most are known already.
     async fn on_adverts(&self, sealed: Vec<Bytes>, answered: bool) {
-        let (mut adverts, mut kinds) = (Vec::new(), Vec::new());
+        let mut adverts = Vec::new();
+        let mut refusals = Vec::new();
         let Some(verified) = self.verify(sealed).await else { return };
         for result in verified {
             match result {
                 Ok(advert) => adverts.extend(advert),
-                Err(kind) => kinds.push(kind),
+                Err(refusal) => refusals.push(refusal),
             }
         }
         let link = self.link;
-        if !kinds.is_empty() {
-            self.context.events.control(LinkEvent::AdvertsRefused { link, kinds }).await;
+        if !refusals.is_empty() {
+            self.context.events.control(LinkEvent::AdvertsRefused { link, refusals }).await;
         }
         if answered || !adverts.is_empty() {
             let message = Control::Adverts { adverts, answered };
@@ -173,7 +174,10 @@ impl Reader<'_> {
     }
 
     /// Verifies unknown adverts. Returns `None` during a shutdown.
-    async fn verify(&self, sealed: Vec<Bytes>) -> Option<Vec<Result<Option<Advert>, String>>> {
+    async fn verify(
+        &self,
+        sealed: Vec<Bytes>,
+    ) -> Option<Vec<Result<Option<Advert>, AdvertRefusal>>> {
         let notary = Arc::clone(&self.context.notary);
         let known = |advert: &Bytes| notary.known_advert(advert).map(|known| Ok(Some(known)));
         if let Some(known) = sealed.iter().map(known).collect() {

@@ -15,7 +15,9 @@ impl Shell {
         }
         match self.notary.open_beacon(sealed) {
             Ok(beacon) => self.drive(Event::BeaconHeard(beacon)),
-            Err(refused) => self.refused("beacon", refused.kind(), &refused.to_string()),
+            Err(refused) => {
+                self.refused("beacon", refused.kind(), &antiphon_errors::with_sources(&refused))
+            }
         }
         self.state.beacons.spend(began, self.clock.now().mono);
     }

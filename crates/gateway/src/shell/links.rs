@@ -78,9 +78,10 @@ impl Shell {
                 }
                 self.drive(Event::Link(fact));
             }
-            LinkEvent::AdvertsRefused { link, kinds } => {
-                for kind in kinds {
-                    self.refused("advert", &kind, &format!("received on link {link}"));
+            LinkEvent::AdvertsRefused { link, refusals } => {
+                for refusal in refusals {
+                    let detail = format!("received on link {link}: {}", refusal.detail);
+                    self.refused("advert", refusal.kind, &detail);
                 }
             }
             LinkEvent::Gossip { gateway, message } => self.gossip.receive(&gateway, message),

@@ -45,7 +45,7 @@ impl Notary for Unsigned {
         None
     }
 
-    fn verify_advert(&self, _: Bytes) -> Result<Option<Advert>, String> {
+    fn verify_advert(&self, _: Bytes) -> Result<Option<Advert>, crate::link::AdvertRefusal> {
         Ok(None)
     }
 

@@ -8,8 +8,8 @@ use antiphon_core::{
     OriginKey, Periods, Relayed, ReplyBody, Sequenced, Stamp, UnitId,
 };
 use antiphon_gateway::link::{
-    LinkCommand, LinkConfig, LinkEvent, LinkEvents, LinkHandle, LinkTls, Links, Notary,
-    TlsTransport, Transport, Via, start,
+    AdvertRefusal, LinkCommand, LinkConfig, LinkEvent, LinkEvents, LinkHandle, LinkTls, Links,
+    Notary, TlsTransport, Transport, Via, start,
 };
 use antiphon_proto::{Greeting, v1};
 use bytes::Bytes;
@@ -244,12 +244,12 @@ impl Notary for TestNotary {
         None
     }
 
-    fn verify_advert(&self, sealed: Bytes) -> Result<Option<Advert>, String> {
+    fn verify_advert(&self, sealed: Bytes) -> Result<Option<Advert>, AdvertRefusal> {
         assert_ne!(sealed, "defect", "a bug in the notary");
         match sealed.as_ref() {
             b"good" => Ok(Some(advert(sealed))),
             b"newer" => Ok(None),
-            _ => Err("untrusted".into()),
+            _ => Err(AdvertRefusal { kind: "untrusted", detail: String::new() }),
         }
     }
 

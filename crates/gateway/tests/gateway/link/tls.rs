@@ -124,11 +124,13 @@ async fn adverts_are_verified_before_the_shell_receives_them() {
 
     let refused = us
         .until(|event| match event {
-            LinkEvent::AdvertsRefused { link, kinds } => Some((link, kinds)),
+            LinkEvent::AdvertsRefused { link, refusals } => {
+                Some((link, refusals.iter().map(|refusal| refusal.kind).collect::<Vec<_>>()))
+            }
             _ => None,
         })
         .await;
-    assert_eq!(refused, (us_link, vec!["untrusted".to_owned()]));
+    assert_eq!(refused, (us_link, vec!["untrusted"]));
     let expected = Control::Adverts { adverts: vec![advert("good")], answered: true };
     assert_eq!(us.control().await, expected);
 }
