@@ -26,7 +26,7 @@ use crate::pem;
 const LISTS_MAX: usize = 256;
 /// The most revoked certificates in one file. Its size does not limit the memory enough, because a
 /// parsed entry takes many times its bytes.
-const ENTRIES_MAX: usize = 200_000;
+const ENTRIES_MAX: usize = 150_000;
 
 /// The description of a list of revoked certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]

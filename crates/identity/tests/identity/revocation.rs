@@ -227,6 +227,6 @@ mod slow {
 
         assert_eq!(load(&large).unwrap().revocations().next().unwrap().revoked, 100_001);
         let error = load(&large.repeat(2)).unwrap_err().to_string();
-        assert!(error.contains("crl.pem") && error.contains("limit of 200000"), "{error}");
+        assert!(error.contains("crl.pem") && error.contains("limit of 150000"), "{error}");
     }
 }
