@@ -41,7 +41,7 @@ fn agreed(evidence: &Evidence) -> Outcome {
         matches!(fault, Fault::Disagreement(_) | Fault::OutdatedHalt(_) | Fault::OwnHaltUnproven(_))
     });
     let alone = evidence.findings(|fault| matches!(fault, Fault::NotCompared));
-    let hint = "shows any failed attempts; start another gateway, or correct [link] seeds";
+    let hint = "shows why it reaches no peer";
     let alone = alone.map(|finding| finding.next(Advice::run_and("antiphon links", " ", hint)));
     Outcome::of(
         different.chain(alone).chain(halts::differences(evidence)),

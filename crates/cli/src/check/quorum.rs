@@ -161,6 +161,7 @@ fn single(evidence: &Evidence) -> Outcome {
     let mut small = Vec::new();
     let mut with_one_server = Vec::new();
     let mut single = Vec::new();
+    let mut silent = Vec::new();
     for region in with_working(evidence, 1) {
         match known.get(region).map(Vec::as_slice) {
             // One gateway is usual at a small site. A warning for each would hide those that matter.
@@ -171,6 +172,10 @@ fn single(evidence: &Evidence) -> Outcome {
             {
                 with_one_server.push(region)
             }
+            // Only its report could show whether the region has a second broker.
+            Some([only]) if evidence.silent.contains_key(only.gateway.as_str()) => {
+                silent.push(region)
+            }
             Some(_) | None => single.push(region),
         }
     }
@@ -178,7 +183,11 @@ fn single(evidence: &Evidence) -> Outcome {
         .iter()
         .map(|region| Finding::warning(format!("region {region} has a single working gateway")));
     let none = with_working(evidence, 0);
-    let some = evidence.region_names().len() - none.len() - small.len() - with_one_server.len();
+    let some = evidence.region_names().len()
+        - none.len()
+        - small.len()
+        - with_one_server.len()
+        - silent.len();
     let mut good = human::count(some as u64, "region");
     if !small.is_empty() {
         good += &format!(", besides {} with one", human::count(small.len() as u64, "spoke"));
@@ -188,7 +197,8 @@ fn single(evidence: &Evidence) -> Outcome {
     }
     let none =
         coverage::regions(none).map(|names| format!("no gateway works in {names}: see MEMB-013"));
-    Outcome::of(findings, good).lacking(none).independent()
+    let silent = coverage::regions(silent).map(|names| format!("no gateway answers in {names}"));
+    Outcome::of(findings, good).lacking(none).lacking(silent).independent()
 }
 
 fn none_usable(evidence: &Evidence) -> Outcome {

@@ -137,5 +137,5 @@ fn gateway_without_peers_has_unknown_halts_and_is_advised_to_link() {
     let outcome = |code| &answer_of(&answers, code).outcome;
     assert_eq!(outcome("POLI-015").line(), gap(&evidence, "POLI-015"));
     let advice = outcome("RUNT-030").findings.first().unwrap().next.as_ref().unwrap();
-    assert!(advice.to_string().contains("[link] seeds"), "{advice}");
+    assert!(advice.to_string().starts_with("antiphon links shows why"), "{advice}");
 }

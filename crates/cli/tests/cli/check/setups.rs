@@ -100,3 +100,14 @@ fn transit_is_advised_unless_teams_are_separate() {
 
     assert!(!short(evidence, Setup::Installer).contains("transit"));
 }
+
+#[test]
+fn only_gateway_behind_a_cut_line_needs_no_second_one() {
+    let mut evidence = failing("MEMB-012");
+    evidence.asked.retain(|asked| asked.report.core.region.as_str() != "us");
+    evidence.silent.insert("us-1".to_owned(), "no answer".to_owned());
+
+    let text = short(evidence, Setup::Installer);
+
+    assert!(text.contains("MEMB-016 warning") && !text.contains("start"), "{text}");
+}
