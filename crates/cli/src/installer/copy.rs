@@ -23,7 +23,7 @@ use crate::{
 
 /// The time between two comparisons. It is short, because a renewal with Puppet 7 revokes the old
 /// certificate, and a peer that gets the new CRL first closes the link.
-const PERIOD: Duration = Duration::from_secs(2);
+pub(crate) const PERIOD: Duration = Duration::from_secs(2);
 
 /// The arguments of `antiphon config copy-certificates`.
 #[derive(Clone, Debug, clap::Args)]

@@ -4,6 +4,7 @@ mod archive;
 mod ask;
 mod brokers;
 mod callers;
+mod copies;
 mod nodes;
 mod ping;
 mod preflight;
@@ -215,6 +216,7 @@ async fn look(args: &Args) -> Result<Checked, Failure> {
         }
         Box::pin(probe::probe(&mut evidence, &gateway)).await;
         callers::look_up(&mut evidence, &gateway).await;
+        evidence.stale_copies = copies::stale(&evidence).await;
     }
     Ok(judge(evidence))
 }
