@@ -9,7 +9,7 @@ use crate::output::human;
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-032",
-        title: "Vouching admits no caller whom the nodes' whitelist refuses",
+        title: "Vouching admits only callers on the nodes' whitelist",
         meaning: "Nodes skip certname_whitelist for requests that a gateway has signed. So callers of \
                   another region who keep their names are obeyed, although they are not on that \
                   list. The gateway knows the list from [vouch] node_allow.",

@@ -5,6 +5,7 @@
 
 use antiphon_admin::{Settings, Setup};
 use antiphon_core::RegionId;
+use antiphon_identity::puppet_ca::GATEWAY_SUFFIX;
 
 use super::{Advice, naming};
 
@@ -115,7 +116,7 @@ impl Cure<'_> {
                 .words(": docs/choria.md#monitor-a-cluster"),
             Self::ApplyWhitelist => run("").words(" --apply-whitelist"),
             Self::OwnCertificate => run("").words(" --own-certificate"),
-            Self::Renew(names) => match names.iter().find(|name| name.ends_with(".antiphon")) {
+            Self::Renew(names) => match names.iter().find(|name| name.ends_with(GATEWAY_SUFFIX)) {
                 Some(name) => Advice::hint("after puppetserver ca clean --certname ")
                     .value(name)
                     .then(&run(" on the Puppet Server, "))

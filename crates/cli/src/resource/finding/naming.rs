@@ -2,6 +2,7 @@
 
 use antiphon_admin::Settings;
 use antiphon_core::RegionId;
+use antiphon_identity::puppet_ca::GATEWAY_SUFFIX;
 
 use super::{Advice, Cure};
 
@@ -28,8 +29,9 @@ pub(super) fn options(peer: &str, region: &RegionId, hosts: &[String]) -> Advice
     let advice = Advice::hint("");
     let hosts: Vec<&str> = hosts.iter().take(HOSTS_SHOWN_MAX).map(String::as_str).collect();
     let peer_host = peer.rsplit_once(':').map_or(peer, |(host, _)| host);
-    if hosts.contains(&peer_host) {
-        let siblings = hosts.iter().filter(|host| **host != peer_host);
+    let is_peer = |host: &str| host.strip_suffix(GATEWAY_SUFFIX).unwrap_or(host) == peer_host;
+    if hosts.iter().copied().any(is_peer) {
+        let siblings = hosts.iter().filter(|host| !is_peer(host));
         return siblings.fold(advice, |advice, host| advice.words(" --sibling ").value(host));
     }
     advice.words(" --peer ").value(region).words("=").value(hosts.join(","))

@@ -112,7 +112,7 @@ impl Vouch {
 }
 
 impl VouchedCallers {
-    /// Returns true if a pattern admits callers under their own names whom the nodes' whitelist
+    /// Returns true if a pattern admits callers under their own names that the nodes' whitelist
     /// refuses. Callers that the operator has named one by one do not count.
     pub fn bypasses(&self, whitelist: &[String]) -> bool {
         let has_certificates = self.trust.ca.is_some() || self.has_listed_cas();
