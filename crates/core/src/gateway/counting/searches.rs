@@ -109,8 +109,8 @@ impl Searches {
         now < self.awaited_until
     }
 
-    /// Notes a reply that has arrived, but that our policy or our broker does not accept. The client
-    /// must not wait for it, or a single node could put its region in doubt.
+    /// Notes a reply that has arrived, but that our policy does not accept. The client must not wait
+    /// for it, or a single node could put its region in doubt.
     pub(crate) fn on_refused(&mut self, request: &str, from: &Creator, payload: &Bytes) {
         if self.refused < REFUSED_MAX
             && let Some(search) = self.open.get_mut(request)

@@ -114,8 +114,11 @@ impl Gateway {
             Ok((subject.clone(), self.local.broker.check_size(edited, &mark)?))
         };
         let units: Vec<_> = reply.payloads().map(publication).collect();
-        for (payload, _) in reply.payloads().zip(&units).filter(|(_, unit)| unit.is_err()) {
-            self.counting.searches.on_refused(&reply.request, &frame.end.creator, payload);
+        for (payload, unit) in reply.payloads().zip(&units) {
+            // Any other drop loses the reply of a node that the client should have found.
+            if matches!(unit, Err(DropReason::ForeignNode)) {
+                self.counting.searches.on_refused(&reply.request, &frame.end.creator, payload);
+            }
         }
         self.publish(&frame.end, &mark, units);
     }

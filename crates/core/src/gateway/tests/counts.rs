@@ -4,7 +4,10 @@ use antiphon_wire::reach::{Count, ReachQuestion, Senders, Share};
 
 use super::reach::{discover, from_peer, question};
 use super::*;
-use crate::{CountBody, CountMessage, CountQuery, CountReport, Release};
+use crate::{
+    CountBody, CountMessage, CountQuery, CountReport, Release,
+    model::policy::{NodeNames, Policy},
+};
 
 /// The return address of a client beside `us-1`.
 const ADDRESS: &str = "antiphon.return.us.us-1.c.0.mcollective.reply.x.y";
@@ -101,7 +104,19 @@ fn previous_release_orders_no_count() {
 }
 
 #[test]
-fn client_learns_the_count_and_the_replies_that_were_refused() {
+fn reply_that_the_policy_refuses_is_not_awaited() {
+    let owned = ("eu".parse().unwrap(), vec!["*.example.net".parse().unwrap()]);
+    let policy = Box::new(Policy { nodes: NodeNames([owned].into()), ..Policy::default() });
+    assert_refused_after(Event::PolicyApplied { policy }, 1);
+}
+
+#[test]
+fn reply_that_is_too_large_for_our_broker_stays_missing() {
+    assert_refused_after(Event::BrokerMoved(BrokerInfo { max_payload: 100, ..broker() }), 0);
+}
+
+/// Checks the count that a client gets if this event makes the gateway drop a reply.
+fn assert_refused_after(event: Event, refused: u64) {
     let mut bench = Bench::new();
     discover(&mut bench);
     let receipts = vec![Receipt { unit: UnitId(1), count: 1, outcome: Outcome::Delivered }];
@@ -110,12 +125,12 @@ fn client_learns_the_count_and_the_replies_that_were_refused() {
     from_peer(&mut bench, Control::Receipts(receipts));
     assert_eq!(ask(&mut bench), (Some(Count::Awaited(Some("us-1".to_owned()))), 1));
 
-    bench.handle(Event::BrokerMoved(BrokerInfo { max_payload: 100, ..broker() }));
-    let mut oversized = reply_frame("us", "eu", 1);
-    let Body::Reply(reply) = &mut oversized.end.body else { unreachable!() };
+    bench.handle(event);
+    let mut frame = reply_frame("us", "eu", 1);
+    let Body::Reply(reply) = &mut frame.end.body else { unreachable!() };
     reply.request = counting_question().request.to_string();
     reply.payload = golden("v1-ping.json", 1).1;
-    bench.frame(0, oversized);
+    assert_eq!(dropped(&bench.frame(0, frame)).len(), 1);
     let senders = Senders { nodes: 3, checksum: 7 };
     let long = Duration::from_secs(60);
     let report = CountReport {
@@ -129,6 +144,6 @@ fn client_learns_the_count_and_the_replies_that_were_refused() {
     };
     receive(&mut bench, CountBody::Report(report));
 
-    let share = Share { gateway: "us-1".to_owned(), senders, refused: 1 };
+    let share = Share { gateway: "us-1".to_owned(), senders, refused };
     assert_eq!(ask(&mut bench), (Some(Count::Taken(vec![share])), 0));
 }
