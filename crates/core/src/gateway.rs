@@ -221,7 +221,7 @@ impl Gateway {
             Event::RegionRefused { region } => self.on_region_refused(&region),
             Event::Forget { region } => self.on_forget(region),
             Event::ForgetNodes => self.hints.census.reset(self.now),
-            Event::NodeStopped { node } => self.hints.census.on_stopped(node, self.now.mono),
+            Event::NodeStopped { node } => self.hints.on_node_stopped(node, self.now.mono),
             Event::ShutdownsDenied => self.hints.census.misses_shutdowns = true,
             Event::ForgetGateway { gateway, region } => self.on_forget_gateway(&gateway, &region),
             Event::PolicyApplied { policy } => self.on_policy(*policy),

@@ -79,7 +79,7 @@ impl Census {
         lost.map(|count| count.nodes)
     }
 
-    /// Takes a count. It must show no loss unless the nodes have had time to reconnect.
+    /// Takes a count, and begins the loss that it shows.
     pub(crate) fn on_count(&mut self, count: Count, now: Now) {
         if count.at < self.comparable_from || self.loss.is_some() {
             return;

@@ -190,6 +190,11 @@ impl Local {
         }
     }
 
+    /// Returns true if the last reading has found an identity in any collective.
+    pub(crate) fn has_read(&self, identity: IdentityHash) -> bool {
+        self.collectives.values().any(|known| known.read.binary_search(&identity).is_ok())
+    }
+
     /// Records an identity that was seen and is not known yet in this collective or, without one,
     /// in the region. Returns false if there is no room for it.
     pub(crate) fn on_seen(

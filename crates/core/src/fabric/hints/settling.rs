@@ -22,7 +22,8 @@ pub(crate) struct Settling {
     pause: Duration,
     /// After a disturbance, the time from which a reading may count as complete.
     unsettled_until: Option<Duration>,
-    has_connected: bool,
+    /// The time of this gateway's latest connection to the broker.
+    connected: Option<Duration>,
     /// True if the last reading lacked nearly all nodes.
     lacks_nodes: bool,
     /// The time from which a single unexpected node may bring a reading forward again.
@@ -47,7 +48,7 @@ impl Settling {
             poll,
             pause: poll,
             unsettled_until: None,
-            has_connected: false,
+            connected: None,
             lacks_nodes: false,
             hastens_at,
         }
@@ -62,7 +63,7 @@ impl Settling {
     /// restarts alone.
     pub(crate) fn on_connected(&mut self, now: Duration) {
         self.pause = PAUSE_MIN;
-        if std::mem::replace(&mut self.has_connected, true) {
+        if self.connected.replace(now).is_some() {
             self.disturb(now);
         }
     }
@@ -94,6 +95,11 @@ impl Settling {
     /// Returns true if nodes had had time to return when the last reading began.
     pub(crate) fn is_settled(&self) -> bool {
         self.unsettled_until.is_none()
+    }
+
+    /// Returns true if this gateway has only just connected, so that the broker may have restarted.
+    pub(crate) fn is_newly_connected(&self, now: Duration) -> bool {
+        self.connected.is_none_or(|at| now < at + RETURN_TIME.min(self.poll))
     }
 
     /// Returns the pause before the next reading, and doubles the one after it.

@@ -251,7 +251,10 @@ impl Hinting {
         settling.on_lack(lacks_nodes, now.mono);
         settling.on_read(began.mono);
         self.census.on_connected(count.nodes, now);
-        if is_complete && (settling.is_settled() || !lacks_nodes) {
+        // A loss cannot wait until the hints have settled: they list no agents now, so a search for
+        // one would accept the region's silence.
+        let may_return = lacks_nodes && settling.is_newly_connected(began.mono);
+        if is_complete && !may_return {
             self.census.on_count(count, now);
         }
         self.counting.wake();
@@ -267,6 +270,14 @@ impl Hinting {
         self.next_read = Some(now.mono + settling.next_pause().min(longest));
         self.dirty = (0..self.layout.len()).collect();
         self.touch(now);
+    }
+
+    /// Notes a shutdown event. That of a node which was never counted explains no loss.
+    pub(crate) fn on_node_stopped(&mut self, node: IdentityHash, now: Duration) {
+        let knows_counted = self.reads && self.has_complete();
+        if !knows_counted || self.local.has_read(node) {
+            self.census.on_stopped(node, now);
+        }
     }
 
     /// Adds services to our hints before the next reading shows them.

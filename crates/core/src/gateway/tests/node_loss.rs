@@ -60,6 +60,40 @@ fn loss_needs_over_nine_tenths_and_five_nodes_without_a_shutdown_event() {
 }
 
 #[test]
+fn loss_begins_with_the_first_reading_that_shows_it() {
+    let mut bench = settled();
+
+    assert_eq!(readings(&mut bench, 120, 0), [(120, false)]);
+
+    assert!(is_missing(&bench));
+}
+
+#[test]
+fn nodes_get_time_to_return_to_a_restarted_broker() {
+    let mut bench = settled();
+    bench.handle(Event::BrokerDown);
+    bench.handle(Event::BrokerUp(broker()));
+    read(&mut bench, 0);
+
+    for (seconds, expected) in [(25, false), (15, true)] {
+        readings(&mut bench, seconds, 0);
+        assert_eq!(is_missing(&bench), expected);
+    }
+}
+
+#[test]
+fn shutdown_events_of_nodes_that_were_never_counted_hide_no_loss() {
+    let mut bench = settled();
+    for number in 0..100 {
+        bench.handle(Event::NodeStopped { node: IdentityHash::of(&format!("other{number}.eu")) });
+    }
+
+    readings(&mut bench, NOTICED, 0);
+
+    assert!(is_missing(&bench));
+}
+
+#[test]
 fn loss_may_span_several_readings_but_not_an_hour() {
     for (seconds, expected) in [(NOTICED, true), (1200, false)] {
         let mut bench = settled();
