@@ -1,5 +1,6 @@
 """Tests of what the chart derives from `peers`, and of what stays as it was without them."""
 
+import shutil
 import tempfile
 import tomllib
 from collections.abc import Iterator
@@ -54,6 +55,11 @@ DERIVED: dict[str, dict[str, object]] = {
         "identity.names.us": ["puppet.example.net.antiphon", "puppet.example.net"],
         "link.seeds": [SIBLING, "puppet.example.net:7440"],
     },
+    "peers: {us: [a.example.net], ap: null}": {
+        "identity.names": {"eu": EU, "us": ["a.example.net"]},
+        "federation.names": {"eu": "eu", "us": "us"},
+        "link.seeds": [SIBLING, "a.example.net:7440"],
+    },
     "broker: {choriaRelease: a, choriaReplicas: 1, servers: ['nats://b']}": {
         "broker.servers": ["nats://b"],
         "broker.monitors": ["http://a-broker-0.a-broker-ss:8080"],
@@ -74,6 +80,8 @@ DERIVED: dict[str, dict[str, object]] = {
 REFUSED = {
     "peers: {}": "or set fabric",
     "peers: {eu: [a.example.net]}": "list only the others",
+    "{peers: {us: null}, fabric: acme}": "at least one other region",
+    "peers: {no: [a.example.net]}": "put the name in quotes",
     "peers: {us: []}": "list the hosts",
     "peers: {us: [192.0.2.1]}": "use the DNS name",
     "peers: {us: ['*.example.net']}": "use the DNS name",
@@ -86,6 +94,8 @@ REFUSED = {
     "exposure: {hosts: eu.example.net}": "the same address",
     f"exposure: {{hosts: '{{gateway}}.{'a' * 60}.net'}}": "set certificates.commonName",
     "certificates: {privateKey: {algorithm: RSA, size: 256}}": "remove size",
+    "certificates: {privateKey: {size: 521}}": "cannot use an ECDSA key",
+    "certificates: {privateKey: {size: 8192}}": "cannot use an RSA key",
     "broker: {choriaRelease: broker, enabled: true}": "cannot be combined",
     "{peers: {}, fabric: acme, certificates: {uriSans: false},"
     " identity: {names: {us: [antiphon-0.antiphon.choria.svc.cluster.local]}}}": "use peers instead",
@@ -142,9 +152,26 @@ def upgrade_problems() -> Iterator[str]:
                 yield f"{values.name} gives other configurations or certificates"
 
 
+def reuse_problems() -> Iterator[str]:
+    """Renders the chart with the previous one's defaults, as `helm upgrade --reuse-values` does."""
+    values = HERE / "values/vault.yaml"
+    with tempfile.TemporaryDirectory() as folder:
+        previous = chart.unpack_previous(Path(folder))
+        reused = shutil.copytree(chart.CHART, Path(folder) / "reused")
+        shutil.copy(previous / "values.yaml", reused)
+        if identities(chart.render(values, source=reused)) != identities(chart.render(values, source=previous)):
+            yield "it gives other configurations or certificates"
+        is_outdated = "peers" not in yaml.safe_load((previous / "values.yaml").read_text())
+        for source, must_warn in ((reused, is_outdated), (chart.CHART, False)):
+            output = chart.helm("install", "antiphon", source, "-f", values, "--dry-run=client")
+            if ("--reset-then-reuse-values" in output) != must_warn:
+                yield f"the notes of {source.name} {'lack' if must_warn else 'have'} the warning of old defaults"
+
+
 def tests() -> Iterator[tuple[str, Iterator[str]]]:
     for changes, results in DERIVED.items():
         yield f"the page's values with {changes}", derived_problems(changes, results)
     for changes, message in REFUSED.items():
         yield f"{changes} is refused", refusal_problems(changes, message)
     yield "values of the previous chart keep names, keys and links", upgrade_problems()
+    yield "so does an upgrade with --reuse-values", reuse_problems()

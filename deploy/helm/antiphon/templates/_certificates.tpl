@@ -123,8 +123,8 @@ group: {{ .Values.certificates.issuerGroup | quote }}
 {{- $algorithm := $given.algorithm | default (ternary "ECDSA" "RSA" (not .Values.peers)) -}}
 {{- $size := $given.size | default (ternary 2048 256 (eq $algorithm "RSA")) | int -}}
 {{- $algorithm = $given.algorithm | default (ternary "RSA" "ECDSA" (gt $size 521)) -}}
-{{- if not (ternary (ge $size 2048) (has $size (list 256 384 521)) (eq $algorithm "RSA")) -}}
-{{- fail (printf "certificates.privateKey: cert-manager makes no %s key of %d bits: remove size, or use 2048 or more for RSA, and 256 or 384 for ECDSA" $algorithm $size) -}}
+{{- if not (has $size (ternary (list 2048 3072 4096) (list 256 384) (eq $algorithm "RSA"))) -}}
+{{- fail (printf "certificates.privateKey: a gateway cannot use an %s key of %d bits: remove size, or use 2048, 3072 or 4096 for RSA, and 256 or 384 for ECDSA" $algorithm $size) -}}
 {{- end -}}
 algorithm: {{ $algorithm }}
 size: {{ $size }}

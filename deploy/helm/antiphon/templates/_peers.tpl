@@ -1,5 +1,16 @@
 {{/* `peers`: the hosts of other regions, and the defaults that depend on them. */}}
 
+{{/* Returns `peers` as JSON, without the regions that are set to null. Helm itself removes only keys that have a default. */}}
+{{- define "antiphon.peers" -}}
+{{- $peers := dict -}}
+{{- range $region, $gateways := .Values.peers -}}
+{{- if kindIs "slice" $gateways -}}
+{{- $_ := set $peers $region $gateways -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $peers -}}
+{{- end -}}
+
 {{- define "antiphon.fabric" -}}
 {{- if not (or .Values.fabric .Values.peers) -}}
 {{- fail "name the gateways of the other regions in peers, or set fabric for regions that URIs or a signed list identify" -}}
@@ -22,7 +33,7 @@ true
 {{- if kindIs "map" .Values.federation -}}
 {{- $names = .Values.federation -}}
 {{- else if .Values.peers -}}
-{{- range append (keys .Values.peers) .Values.region -}}
+{{- range append (include "antiphon.peers" . | fromJson | keys) .Values.region -}}
 {{- $_ := set $names . . -}}
 {{- end -}}
 {{- end -}}
@@ -38,7 +49,7 @@ true
      gateway's own certificate on the machine HOST. */}}
 {{- define "antiphon.peerSeeds" -}}
 {{- $seeds := list -}}
-{{- range $gateways := .Values.peers -}}
+{{- range $gateways := include "antiphon.peers" . | fromJson -}}
 {{- range $gateways -}}
 {{- $port := include "antiphon.urlPort" (dict "url" . "default" "7440") -}}
 {{- $seeds = append $seeds (printf "%s:%s" (include "antiphon.peerHost" . | trimSuffix ".antiphon") $port) -}}
@@ -64,7 +75,7 @@ true
 {{- if .Values.peers -}}
 {{- /* Without certificates.dnsNames, because the certificates of other regions may contain the same ones. */ -}}
 {{- $own := include "antiphon.asPeer" . | fromJsonArray -}}
-{{- range $region, $gateways := set (deepCopy .Values.peers) .Values.region $own -}}
+{{- range $region, $gateways := set (include "antiphon.peers" . | fromJson) .Values.region $own -}}
 {{- $hosts := list -}}
 {{- range $gateways -}}
 {{- $host := include "antiphon.peerHost" . -}}

@@ -9,7 +9,14 @@
 {{- end -}}
 
 {{- define "antiphon.validatePeers" -}}
-{{- range $region, $gateways := .Values.peers -}}
+{{- $peers := include "antiphon.peers" . | fromJson -}}
+{{- if not $peers -}}
+{{- fail "peers names no gateway: list the hosts of at least one other region" -}}
+{{- end -}}
+{{- range $region, $gateways := $peers -}}
+{{- if has $region (list "true" "false") -}}
+{{- fail (printf "peers has a region %s, because YAML reads names such as no and on as booleans: put the name in quotes" $region) -}}
+{{- end -}}
 {{- if eq $region $.Values.region -}}
 {{- fail (printf "region and peers both name %s: give each data centre its own name, and list only the others in peers" $region) -}}
 {{- end -}}
