@@ -108,7 +108,9 @@ def search_chaos(part: Part, options: argparse.Namespace) -> None:
         folder = part.log.parent / f"chaos-{seed}"
         layout = "hub" if seed % 2 else "mesh"
         run = part.run([*chaos, "--layout", layout, "--seed", str(seed), "--keep", str(folder)])
-        part.record(run, 1, [f"make test-chaos CHAOS_SEEDS={seed}"] if run.code == 1 else [])
+        # A fabric that has failed is slow to verify, so such a run may be stopped before its verdict.
+        has_failed = run.code == 1 or re.search(r"\bFAIL [\w-]+: ", run.output)
+        part.record(run, 1, [f"make test-chaos CHAOS_SEEDS={seed}"] if has_failed else [])
         if run.code == 0:
             shutil.rmtree(folder)
 
