@@ -16,11 +16,11 @@ SHIPPED = results.FOLDER / "antiphon"
 SHORTCUTS = {"MAKEFLAGS", "MAKEOVERRIDES", "ANTIPHON", "PREVIOUS", "PROFILE", "RATE", "SITES", "UPDATE"}
 # make exports the STEPS of release-check, but test-cluster selects its own steps with that name.
 SHORTCUTS |= {"STEPS", "HOLD"}
-# These select single scenarios and planted defects, or change the number of random cases.
-SHORTCUTS |= {"SCENARIO", "DEFECT", "LIAR_FROM", "LIAR_SEEDS", "MUTATIONS", "MUTATION_SEED", "PROPTEST_CASES"}
+# These select single scenarios and planted defects, or change the random cases.
+SHORTCUTS |= {"SCENARIO", "DEFECT", "LIAR_FROM", "LIAR_SEEDS", "MUTATIONS", "MUTATION_SEED"}
 # These would change the platform of the program.
 SHORTCUTS |= {"SYSROOT", "ARCH"}
-SHORTCUT_PREFIXES = ("TEST_FLAGS", "TEST_PROFILE", "CHAOS_", "SOAK_", "FUZZ_", "CARGO_PROFILE_")
+SHORTCUT_PREFIXES = ("TEST_FLAGS", "TEST_PROFILE", "CHAOS_", "SOAK_", "FUZZ_", "PROPTEST_", "CARGO_PROFILE_")
 # The exit codes of .ci/step.
 OUTCOMES: dict[int, results.Outcome] = {0: "passed", 77: "skipped"}
 
