@@ -71,8 +71,7 @@ impl Operator {
     /// Starts the gateways of `eu` and `us`.
     pub(crate) async fn with_two_regions() -> Self {
         let mut operator = Self::without_gateways().await;
-        operator.follow("key").await;
-        operator.follow("start").await;
+        operator.follow("list").await;
         let section = blocks("regions.md", &["add-region"]).replace("\\\n", " ");
         let install = section.lines().find(|line| line.contains("config new")).unwrap();
         for host in ["eu-1", "eu-2", "us-1", "us-2"] {
@@ -114,7 +113,7 @@ impl Operator {
 
     /// Runs a block like [`Self::follow`], through this gateway unless a comment names another.
     pub(crate) async fn follow_at(&mut self, mark: &str, usual: &str) -> String {
-        let pages = ["regions.md", "choria.md"].map(|page| blocks(page, &[mark]));
+        let pages = ["regions.md", "choria.md", "with-list.md"].map(|page| blocks(page, &[mark]));
         let block = pages.concat().replace("\\\n", " ");
         let (mut comment, mut commands, mut messages) = ("", 0, String::new());
         for line in block.lines() {
