@@ -74,6 +74,11 @@ fn discovery_option_that_would_be_ignored_is_refused() {
 }
 
 #[test]
+fn discovery_option_that_selects_nothing_is_accepted() {
+    assert_eq!(output_of("echo n1 > list; \"$A\" find --nodes list --do novalidate=1"), "n1\n");
+}
+
+#[test]
 fn expression_keeps_the_configured_list() {
     let settings = "default_discovery_method = flatfile\ndefault_discovery_options = file=lost";
     let script = format!("echo '{settings}' >> .choriarc; \"$A\" find -S 'with(\"web\")'");
@@ -124,6 +129,7 @@ mod slow {
     #[test]
     fn earlier_client_without_a_list_stops_a_script() {
         assert_stops("sh choria req | cat | act", "contains no nodes");
+        assert_stops("sh choria req '' -j | cat | act -C web", "contains no nodes");
         assert_stops("sh choria req 'Finished processing' | act", "printed no JSON");
     }
 

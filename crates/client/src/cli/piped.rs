@@ -26,6 +26,7 @@ use crate::environment::Environment;
 pub(super) use meaning::Effect;
 use meaning::Meaning;
 use origin::{is_redirected, wait_time};
+use upstream::Output;
 
 /// The maximum number of bytes to inspect: the capacity of a pipe.
 const BYTES_MAX: usize = 1 << 16;
@@ -42,8 +43,8 @@ struct Input {
     content: Piped,
     /// True if a shell connected it to this command alone, and not to a script or loop around it.
     is_redirected: bool,
-    /// True if the command has waited for a client earlier in the pipeline.
-    follows_client: bool,
+    /// The format of the client earlier in the pipeline for which the command has waited.
+    awaited: Option<Output>,
 }
 
 /// The content of standard input.
@@ -114,7 +115,7 @@ pub(super) fn refuse_list(
     selector: &'static str,
     environment: &Environment,
 ) -> Result<(), CommandError> {
-    if environment.has_own_input() && is_redirected() && upstream::follows_client() {
+    if environment.has_own_input() && is_redirected() && upstream::client_output().is_some() {
         return Err(CommandError::UnusedInput { selector });
     }
     Ok(())
@@ -126,7 +127,7 @@ async fn look(console: &mut Console) -> Input {
     let start = Instant::now();
     let wait_time = wait_time();
     let is_redirected = is_redirected();
-    let mut follows_client = false;
+    let mut awaited = None;
     let mut noticed = false;
     let content = loop {
         let text = match see(stdin.as_fd()) {
@@ -140,9 +141,11 @@ async fn look(console: &mut Console) -> Input {
             break classify(&text);
         }
         // The client may start after this command, and `jq` may print after the client has ended.
-        follows_client = follows_client || (!noticed && upstream::follows_client());
+        if awaited.is_none() && !noticed {
+            awaited = upstream::client_output();
+        }
         // The input may end after these empty lines. That is visible only after they are consumed.
-        if (is_redirected || follows_client) && !text.is_empty() {
+        if (is_redirected || awaited.is_some()) && !text.is_empty() {
             match read(&stdin, &mut vec![0; text.len()]) {
                 Ok(_) => continue,
                 Err(_) => break Piped::Other,
@@ -151,7 +154,7 @@ async fn look(console: &mut Console) -> Input {
         if console.stop.is_cancelled() {
             break Piped::Absent;
         }
-        if !follows_client && start.elapsed() >= wait_time {
+        if awaited.is_none() && start.elapsed() >= wait_time {
             break Piped::Silence;
         }
         if start.elapsed() >= NOTICE && !noticed {
@@ -161,7 +164,7 @@ async fn look(console: &mut Console) -> Input {
         }
         sleep(PAUSE).await;
     };
-    Input { content, is_redirected, follows_client }
+    Input { content, is_redirected, awaited }
 }
 
 fn see(input: BorrowedFd<'_>) -> Result<Seen, Errno> {

@@ -7,6 +7,9 @@ use crate::client::is_empty;
 use crate::console::Console;
 use crate::discovery::Wanted;
 
+/// The `--do` options that select no nodes, so that any method may ignore them.
+const HARMLESS: [&str; 2] = ["format", "novalidate"];
+
 impl ConnectArgs {
     /// Fails for `--region` without a lab. Commands that only read print this error as a warning.
     pub(super) fn check_region(&self) -> Result<(), CommandError> {
@@ -59,19 +62,18 @@ impl DiscoveryArgs {
         effective: &BTreeMap<String, String>,
     ) -> Result<(), CommandError> {
         let is_list = matches!(method, "flatfile" | "file" | "stdin");
-        let used: &[&str] = match method {
+        let uses_file = match method {
             "external" => return Ok(()),
-            "inventory" => &["file", "novalidate"],
-            "flatfile" | "file" if self.nodes.is_none() => &["file", "format"],
-            // The client detects the format of a list.
-            _ if is_list => &["format"],
-            _ => &[],
+            "inventory" => true,
+            "flatfile" | "file" => self.nodes.is_none(),
+            _ => false,
         };
         let mut given = self.options.iter().map(|(name, _)| name.as_str());
         // Configured options may be meant for another method. But beside `file`, Choria's `filter`
         // selects a part of that list.
-        let has_filter = is_list && used.contains(&"file") && effective.contains_key("filter");
-        let unused = given.find(|name| !used.contains(name)).or(has_filter.then_some("filter"));
+        let has_filter = is_list && uses_file && effective.contains_key("filter");
+        let is_accepted = |name: &str| HARMLESS.contains(&name) || (name == "file" && uses_file);
+        let unused = given.find(|name| !is_accepted(name)).or(has_filter.then_some("filter"));
         let Some(name) = unused else { return Ok(()) };
         let problem = format!(
             "the discovery method {method} would ignore the option {name:?}; remove it, or choose another method"

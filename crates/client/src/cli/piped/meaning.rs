@@ -2,7 +2,7 @@
 
 use antiphon_wire::Filter;
 
-use super::{Input, Piped};
+use super::{Input, Output, Piped};
 use crate::cli::CommandError;
 use crate::client::is_empty;
 
@@ -25,7 +25,9 @@ pub(super) enum Meaning {
 
 /// Returns the meaning of an input. Fails if the user probably meant fewer nodes than the filter has.
 pub(super) fn of(input: Input, filter: &Filter, effect: Effect) -> Result<Meaning, CommandError> {
-    let Input { content, is_redirected, follows_client } = input;
+    let Input { content, is_redirected, awaited } = input;
+    let follows_client = awaited.is_some();
+    let is_direct = is_redirected || awaited == Some(Output::Json);
     let refusal = match content {
         Piped::Json => return Ok(Meaning::List),
         Piped::Unknown => return Err(CommandError::UnknownInput),
@@ -45,7 +47,7 @@ pub(super) fn of(input: Input, filter: &Filter, effect: Effect) -> Result<Meanin
     let names = &filter.identity;
     if !names.is_empty() && !names.iter().any(|name| name.starts_with('/')) {
         Ok(Meaning::Unrelated)
-    } else if is_empty(filter) || (effect == Effect::Acts && is_redirected) {
+    } else if is_empty(filter) || (effect == Effect::Acts && is_direct) {
         Err(refusal)
     } else {
         // A loop may read this input line by line, and put each line into the filter.

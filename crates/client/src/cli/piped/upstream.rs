@@ -12,20 +12,31 @@ const COMMANDS: [&str; 8] = ["req", "rpc", "request", "find", "discover", "facts
 /// The mode bit of a link in `/proc/PID/fd` whose file is open for reading.
 const READABLE: u32 = 0o400;
 
-/// Returns true if the output of a running client reaches standard input, also through other commands.
-pub(super) fn follows_client() -> bool {
+/// The format in which a client prints its result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Output {
+    /// One document at the client's end.
+    Json,
+    /// Lines, which a loop may consume while the client still runs.
+    Text,
+}
+
+/// Returns the format of a running client whose output reaches standard input, also through other
+/// commands.
+pub(super) fn client_output() -> Option<Output> {
     let mut writers = processes_by_output();
     let mut pipes = Vec::from_iter(fs::read_link("/proc/self/fd/0").ok());
     while let Some(pipe) = pipes.pop() {
         for writer in writers.remove(&pipe).unwrap_or_default() {
             let line = fs::read(writer.join("cmdline")).unwrap_or_default();
-            if is_client(String::from_utf8_lossy(&line).split('\0')) {
-                return true;
+            let line = String::from_utf8_lossy(&line);
+            if is_client(line.split('\0')) {
+                return Some(output_of(line.split('\0')));
             }
             pipes.extend(inputs(&writer));
         }
     }
-    false
+    None
 }
 
 /// Returns the other processes, by the pipe that is their standard output.
@@ -61,6 +72,11 @@ fn is_client<'a>(line: impl Iterator<Item = &'a str>) -> bool {
         // Each plugin of `mco` adds a command of its own.
         name == "mco" || (has_commands && COMMANDS.contains(command))
     })
+}
+
+fn output_of<'a>(mut line: impl Iterator<Item = &'a str>) -> Output {
+    let is_json = |word| matches!(word, "-j" | "--json" | "json" | "-ojson" | "--output=json");
+    if line.any(is_json) { Output::Json } else { Output::Text }
 }
 
 #[cfg(test)]
