@@ -12,7 +12,7 @@ use antiphon_wire::{Collective, RequestId};
 use tokio::time::Instant;
 
 pub(crate) use antiphon_reach::{Audience, Finding, Judgement, NO_NODE_ANSWERED, Silence};
-pub(crate) use inquiry::about_last_request;
+pub(crate) use inquiry::{about_last_request, about_routes};
 pub(crate) use memory::Memory;
 pub(crate) use search::{Search, Searched, search};
 

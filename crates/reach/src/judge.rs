@@ -54,6 +54,10 @@ pub struct Judgement {
     pub notes: Vec<String>,
     /// The names of all regions that the gateways know.
     pub known_regions: BTreeSet<String>,
+    /// The regions to which the gateways would send such a request at present.
+    pub open_regions: BTreeSet<String>,
+    /// True if a further region should get it, but is lost, away or halted.
+    pub has_obstacle: bool,
     /// The client's region, if a gateway reports it.
     pub own_region: Option<String>,
     /// The number of known nodes that are not connected, for each addressed region that has some.
@@ -118,7 +122,15 @@ pub(crate) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Ju
         has_mute_gateway: observed.mute_gateway.is_some(),
         ..Judgement::default()
     };
-    for region in answers.regions().filter(|region| judge.is_needed(region)) {
+    for region in answers.regions() {
+        if region.report.obstacle.is_some() {
+            judgement.has_obstacle = true;
+        } else {
+            judgement.open_regions.insert(region.name.to_owned());
+        }
+        if !judge.is_needed(&region) {
+            continue;
+        }
         if region.report.disconnected > 0 {
             judgement.disconnected.insert(region.name.to_owned(), region.report.disconnected);
         }

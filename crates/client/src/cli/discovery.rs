@@ -65,6 +65,8 @@ pub(super) struct Found {
     pub(super) reach: Reach,
     /// True if the nodes answered. Otherwise they were only named.
     have_answered: bool,
+    /// True if a list or another source named the nodes, and no broadcast has confirmed them.
+    pub(super) is_listed: bool,
     pub(super) duration: Duration,
     /// The names that answered a broadcast more than once. `None` if not every machine with one of
     /// the nodes' names was asked to answer.
@@ -228,6 +230,7 @@ impl DiscoveryArgs {
         }
         let found = found.unwrap_or_default();
         let copies = way.source.is_none().then(|| found.copies.clone());
+        let is_listed = way.source.is_some() && !is_broadcast;
         let is_for_all = way.source.is_none() && Disconnected::applies_to(filter);
         let mut found = way.found(found, start, console);
         if copies.as_ref().is_some_and(|copies| !copies.is_empty()) {
@@ -235,6 +238,7 @@ impl DiscoveryArgs {
         }
         found.duplicates = copies.filter(|_| selects_by_name_only(wanted));
         found.have_answered = is_broadcast;
+        found.is_listed = is_listed;
         let heard: Vec<_> = heard.iter().map(Identity::as_str).collect();
         found.reach = Reach::of_search(finding, purpose, &heard, client, console).await;
         if !is_for_all {

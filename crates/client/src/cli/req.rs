@@ -1,5 +1,6 @@
 //! `antiphon req`: runs an action on nodes.
 
+mod absent;
 mod run;
 
 use std::process::ExitCode;

@@ -1,9 +1,11 @@
 //! Connects an [`Inquiry`] to the broker and the clock.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use antiphon_broker::SubscriptionId;
-use antiphon_reach::{Asker, Gateways, Inquiry, Step};
+use antiphon_reach::{Asker, Gateways, Inquiry, RequestKind, Step};
+use antiphon_wire::Collective;
 use antiphon_wire::reach::{Intent, ReachQuestion, SUBJECT, reply_subject};
 use bytes::Bytes;
 use tokio::time::{Instant, sleep_until};
@@ -24,6 +26,31 @@ pub(crate) async fn about_last_request(
     audience: Audience,
 ) -> Result<Finding, ExchangeError> {
     let Some(sent) = client.last_sent.clone() else { return Ok(Finding::Unneeded) };
+    about(sent, client, intent, audience).await
+}
+
+/// Asks the gateways which regions a request could reach, before it is sent. No region is judged.
+pub(crate) async fn about_routes(
+    client: &mut Client,
+    intent: Intent,
+    collective: &Collective,
+) -> Result<Finding, ExchangeError> {
+    let unsent = Sent {
+        id: new_request_id(client.signer().version())?,
+        collective: collective.clone(),
+        messages: 0,
+        at: Instant::now(),
+        kind: RequestKind::Action,
+    };
+    about(unsent, client, intent, Audience::InRegions(BTreeSet::new())).await
+}
+
+async fn about(
+    sent: Sent,
+    client: &mut Client,
+    intent: Intent,
+    audience: Audience,
+) -> Result<Finding, ExchangeError> {
     let mut driver = Driver::new(sent.at);
     let mut inquiry =
         Inquiry::new(asker(client, intent), audience, driver.sent(sent), driver.now());

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use antiphon_broker::MemoryBroker;
 use antiphon_client::{Client, Environment, one_line};
+use antiphon_wire::reach::{Delivery, Obstacle, ObstacleKind};
 use tempfile::TempDir;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -39,6 +40,21 @@ impl Site {
         site
     }
 
+    /// Returns a site from which `ap` is lost, and whose requests have this outcome in `us`.
+    async fn without_ap(delivery: Delivery) -> Self {
+        let site = Self { broker: memory(), log: Log::default(), home: TempDir::new().unwrap() };
+        gateway(&site.broker, "eu-1", move |answer, _| {
+            answer.carried = 2;
+            answer.regions.get_mut("us").unwrap().delivery = Some(delivery.clone());
+            let ap = answer.regions.get_mut("ap").unwrap();
+            let cause = "there is no route to it".to_owned();
+            ap.obstacle = Some(Obstacle { kind: ObstacleKind::Blocked, since: Some(0), cause });
+            ap.delivery = None;
+        })
+        .await;
+        site
+    }
+
     async fn start(&self, nodes: &[(&'static str, Script)]) {
         for (name, script) in nodes {
             node(self.broker.connect(name), name, *script, &self.log).await;
@@ -69,7 +85,8 @@ impl Site {
     /// Returns the nodes that got an action, once for each time.
     fn acted(&self) -> Vec<String> {
         let log = self.log.lock().unwrap();
-        let nodes = log.iter().filter_map(|(subject, _)| subject.strip_prefix("mcollective.node."));
+        let actions = log.iter().filter(|(_, request)| request.head.agent.as_str() == "puppet");
+        let nodes = actions.filter_map(|(subject, _)| subject.strip_prefix("mcollective.node."));
         let mut nodes: Vec<_> = nodes.map(str::to_owned).collect();
         nodes.sort();
         nodes
@@ -135,6 +152,33 @@ async fn silent_node_is_named_but_not_asked_again() {
     let piped = run_with(&mut site.client(&["-"]).await, JOB, &first.out).await;
     assert!(piped.err.contains("may have acted: mute\n"), "{piped:?}");
     assert_eq!(site.acted(), ["a.far.us", "b", "mute"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn listed_nodes_of_a_lost_region_are_asked_later() {
+    let site = Site::without_ap(Delivery::Confirmed).await;
+    site.start(&[("a", good)]).await;
+    let line = format!("{JOB} -j --nodes {}", site.write("list", "a\nb.far.ap\n"));
+
+    let first = site.run(&line, &[]).await;
+    let file = offered(&first).unwrap();
+    for ended in [first, site.run(&line, &[&file]).await] {
+        assert_eq!(ended.code(), 2, "{ended:?}");
+        assert_eq!(ended.json()["request_stats"]["no_responses"][0], "b.far.ap");
+        assert_eq!(ended.json()["missing_regions"][0]["region"], "ap");
+    }
+    site.start(&[("b.far.ap", good)]).await;
+
+    assert_eq!(site.run(&line, &[&file]).await.code(), 0);
+    assert_eq!(site.acted(), ["a", "b.far.ap"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn listed_nodes_are_asked_if_a_policy_drops_the_ping() {
+    let site = Site::without_ap(Delivery::Dropped("policy-accept".to_owned())).await;
+    site.start(&[("a.far.us", silent)]).await;
+    site.run(&format!("{JOB} --nodes {}", site.write("list", "a.far.us\n")), &[]).await;
+    assert_eq!(site.acted(), ["a.far.us"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,7 +7,7 @@ use super::super::discovery::Found;
 use super::super::names::plain_names;
 use super::super::progress::call_with_bar;
 use super::super::{CommandError, Verdict, job};
-use super::ReqArgs;
+use super::{ReqArgs, absent};
 use crate::client::Client;
 use crate::config::Config;
 use crate::console::Console;
@@ -73,7 +73,7 @@ impl ReqArgs {
                 let problem = format!("{} is a service, which any node may answer", self.agent);
                 return Err(CommandError::Option { option: job::OPTION, problem });
             }
-            return self.send(plan, &mut Found::default(), client, console).await;
+            return self.send(plan, &mut Found::default(), &[], client, console).await;
         }
         let action = format!("req {} {}", self.agent, self.action);
         let mut job =
@@ -82,11 +82,19 @@ impl ReqArgs {
         // The nodes of a region that is lost from here on have been asked, so no later command helps.
         let has_gap = found.has_gap();
         job.begin(&found.nodes, Acting::All);
+        let mut absent = Vec::new();
+        if found.is_listed && !found.nodes.is_empty() && self.reply_to.is_none() {
+            let purpose = self.discovery.purpose(client, &plan.wanted);
+            absent = Box::pin(absent::take(&mut found, &job, purpose, client, console)).await?;
+            if client.stop.is_cancelled() {
+                return Err(CommandError::Interrupted);
+            }
+        }
         client.job = job;
-        let result = if found.nodes.is_empty() {
+        let result = if found.nodes.is_empty() && absent.is_empty() {
             self.print_empty(plan, &found, console)
         } else {
-            self.send(plan, &mut found, client, console).await
+            self.send(plan, &mut found, &absent, client, console).await
         };
         let mut job = std::mem::take(&mut client.job);
         let result = job::settle(&mut job, result, console);
@@ -105,22 +113,27 @@ impl ReqArgs {
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
         if self.format.is_document() {
-            let results = Results {
-                agent: self.agent.clone(),
-                action: self.action.clone(),
-                replies: Vec::new(),
-                stats: Stats::new(String::new(), std::iter::empty()),
-            };
+            let results = self.empty_results();
             console.print(&self.text(&results, &plan.action, found.lacks(), console.style))?;
         }
         Ok(found.verdict(Verdict::Good))
     }
 
-    /// Runs the action and prints the replies.
+    fn empty_results(&self) -> Results {
+        Results {
+            agent: self.agent.clone(),
+            action: self.action.clone(),
+            replies: Vec::new(),
+            stats: Stats::new(String::new(), std::iter::empty()),
+        }
+    }
+
+    /// Runs the action and prints the replies. The nodes in `absent` only count as having no reply.
     async fn send(
         &self,
         plan: &Plan,
         found: &mut Found,
+        absent: &[Identity],
         client: &mut Client,
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
@@ -146,7 +159,11 @@ impl ReqArgs {
             return Ok(found.verdict(Verdict::Good));
         }
         let bar = !self.no_progress && !self.is_terse();
-        let mut results = call_with_bar(client, &request, bar, console).await?;
+        let mut results = if is_service || !nodes.is_empty() {
+            call_with_bar(client, &request, bar, console).await?
+        } else {
+            self.empty_results()
+        };
         results.stats.discover_time = found.duration;
         if self.sort {
             results.replies.sort_by(|a, b| a.sender.cmp(&b.sender));
@@ -157,6 +174,8 @@ impl ReqArgs {
         } else if results.replies.is_empty() {
             found.reach.examine_last_request(Audience::Service, purpose, client, console).await;
         }
+        results.stats.discovered += absent.len();
+        results.stats.no_responses.extend(absent.iter().map(ToString::to_string));
         let mut verdict = Verdict::of(&results.stats);
         let mut text = self.text(&results, &plan.action, found.lacks(), console.style);
         if self.senders {

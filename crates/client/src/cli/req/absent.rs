@@ -1,0 +1,58 @@
+//! Keeps a request from listed nodes that cannot get it, so that a later command may ask them.
+//!
+//! A list does not show the regions of its nodes. After the request, a node in a lost region would
+//! look like one that has acted without answering, and could never be asked again.
+
+use antiphon_wire::Identity;
+
+use crate::cli::CommandError;
+use crate::cli::answering::answering;
+use crate::cli::discovery::Found;
+use crate::cli::reach::Purpose;
+use crate::client::Client;
+use crate::console::Console;
+use crate::job::Job;
+use crate::reach::{Audience, Finding, Judgement, about_last_request, about_routes};
+
+/// Removes the nodes that answer no ping, and returns them. Pings only while a region is cut off, or
+/// if the command continues a stored job.
+pub(super) async fn take(
+    found: &mut Found,
+    job: &Job,
+    purpose: Purpose<'_>,
+    client: &mut Client,
+    console: &mut Console,
+) -> Result<Vec<Identity>, CommandError> {
+    let intent = purpose.intent(client);
+    let Finding::Judged(routes) = about_routes(client, intent, purpose.collective).await? else {
+        return Ok(Vec::new());
+    };
+    if !routes.has_obstacle && job.path().is_none() {
+        return Ok(Vec::new());
+    }
+    // A signing service may refuse the ping, and still allow the action.
+    let pinged = answering(found.nodes.clone(), purpose.collective, client, console).await;
+    let Ok((present, absent)) = pinged else { return Ok(Vec::new()) };
+    if absent.is_empty() || !has_ping_arrived(&routes, purpose, client).await? {
+        return Ok(Vec::new());
+    }
+    found.nodes = present;
+    found.reach.examine_last_request(Audience::Selected, purpose, client, console).await;
+    console.warn(&format!("listed nodes that answer no ping are not asked: {}", absent.len()));
+    Ok(absent)
+}
+
+/// Returns true if the ping got to all regions that the action can reach. A policy may allow only the
+/// action.
+async fn has_ping_arrived(
+    routes: &Judgement,
+    purpose: Purpose<'_>,
+    client: &mut Client,
+) -> Result<bool, CommandError> {
+    let intent = Purpose { action: Some(("rpcutil", "ping")), ..purpose }.intent(client);
+    let audience = Audience::InRegions(routes.open_regions.clone());
+    let Finding::Judged(ping) = about_last_request(client, intent, audience).await? else {
+        return Ok(false);
+    };
+    Ok(ping.missing.regions.is_empty() && ping.open_regions.is_superset(&routes.open_regions))
+}
