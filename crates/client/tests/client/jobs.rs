@@ -49,7 +49,7 @@ impl Site {
             let ap = answer.regions.get_mut("ap").unwrap();
             let cause = "there is no route to it".to_owned();
             ap.obstacle = Some(Obstacle { kind: ObstacleKind::Blocked, since: Some(0), cause });
-            ap.delivery = None;
+            ap.delivery = Some(Delivery::Pending);
         })
         .await;
         site
@@ -166,6 +166,7 @@ async fn listed_nodes_of_a_lost_region_are_asked_later() {
         assert_eq!(ended.code(), 2, "{ended:?}");
         assert_eq!(ended.json()["request_stats"]["no_responses"][0], "b.far.ap");
         assert_eq!(ended.json()["missing_regions"][0]["region"], "ap");
+        assert!(!ended.err.contains("may still run"), "{ended:?}");
     }
     site.start(&[("b.far.ap", good)]).await;
 

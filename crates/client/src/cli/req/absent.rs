@@ -3,6 +3,7 @@
 //! A list does not show the regions of its nodes. After the request, a node in a lost region would
 //! look like one that has acted without answering, and could never be asked again.
 
+use antiphon_reach::RequestKind;
 use antiphon_wire::Identity;
 
 use crate::cli::CommandError;
@@ -37,6 +38,10 @@ pub(super) async fn take(
         return Ok(Vec::new());
     }
     found.nodes = present;
+    // Only the ping is on its way, so the warning must not claim that the action may still run.
+    if let Some(ping) = &mut client.last_sent {
+        ping.kind = RequestKind::Discovery;
+    }
     found.reach.examine_last_request(Audience::Selected, purpose, client, console).await;
     console.warn(&format!("listed nodes that answer no ping are not asked: {}", absent.len()));
     Ok(absent)
