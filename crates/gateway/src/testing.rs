@@ -119,7 +119,7 @@ pub(crate) fn audit_log() -> AuditLog {
 pub(crate) fn report() -> Report {
     let config = core_config();
     let daemon = antiphon_admin::Daemon {
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: "0.1.0".to_owned(),
         pid: 4242,
         uptime: Duration::from_secs(60),
         config: "gateway.toml".to_owned(),

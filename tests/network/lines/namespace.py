@@ -99,7 +99,7 @@ class Namespace:
     def forbid_bbr(self) -> None:
         """Makes new connections keep CUBIC, as on a host without BBR."""
         with self.entered():
-            subprocess.run("ip route change default dev line congctl lock cubic".split(), check=True)
+            subprocess.run(["ip", "route", "change", "default", "dev", "line", "congctl", "lock", "cubic"], check=True)
 
     def probe_mtu(self) -> None:
         """Lets TCP try smaller segments when large ones get no answer."""

@@ -66,8 +66,9 @@ fn every_help_ends_with_examples_that_are_understood() {
 #[test]
 fn help_leads_from_a_first_fabric_to_everything_else() {
     let help = antiphon(&["--help"]);
-    let groups: Vec<&str> = stdout(&help).lines().filter(|line| line.ends_with(':')).collect();
-    assert_eq!(groups.first(), Some(&"Start here:"), "{}", stdout(&help));
+    let is_heading = |line: &&str| line.ends_with(':') && !line.starts_with(' ');
+    let groups: Vec<&str> = stdout(&help).lines().filter(is_heading).collect();
+    assert_eq!(groups[..2], ["Join two data centres:", "Start here:"], "{}", stdout(&help));
     assert_eq!(groups.last(), Some(&"Examples:"));
     let first = stdout(&help).lines().skip_while(|line| *line != "Start here:").nth(1);
     assert!(first.is_some_and(|line| line.trim_start().starts_with("lab demo")), "{first:?}");
