@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use tokio::{sync::mpsc, task::JoinHandle};
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinHandle,
+};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -11,6 +14,7 @@ use crate::{
     driver::Driver,
     port::{BrokerCommand, BrokerEvent},
     port_end::PortEnd,
+    readers::{Adapter, Readers},
     servers::Servers,
     state::AdapterState,
     stats::Stats,
@@ -26,6 +30,8 @@ pub struct Broker {
     pub events: mpsc::Receiver<BrokerEvent>,
     /// The byte budget for messages that were delivered and not yet released.
     pub budget: MemoryBudget,
+    /// The further connections for queue groups, which the caller may open.
+    pub readers: Readers,
     /// The counters of the adapter.
     pub stats: Arc<Stats>,
     /// The adapter's task. Ends after [`BrokerEvent::Closed`], or when the shutdown token is
@@ -49,7 +55,16 @@ pub fn connect(config: BrokerConfig, shutdown: CancellationToken) -> Result<Brok
         servers.shuffle();
     }
     let state = AdapterState::new(servers, stats.clone());
+    let (place_sender, place) = watch::channel(None);
+    let readers = Readers::new(Adapter {
+        config: config.clone(),
+        budget: budget.clone(),
+        stats: stats.clone(),
+        commands: commands.downgrade(),
+        events: event_sender.downgrade(),
+        place,
+    });
     let port = PortEnd::new(command_receiver, event_sender, state, shutdown);
-    let task = tokio::spawn(Driver::new(config, port, budget.clone()).run());
-    Ok(Broker { commands, events, budget, stats, task })
+    let task = tokio::spawn(Driver::new(config, port, budget.clone(), place_sender).run());
+    Ok(Broker { commands, events, budget, readers, stats, task })
 }

@@ -72,8 +72,8 @@ impl MemoryBudget {
 
     /// Reserves memory for a message of `bytes`. Returns `None` if the budget is used up.
     ///
-    /// A message larger than the whole budget is admitted when nothing else is held. Only one task
-    /// admits messages, so the check and the addition need not be atomic.
+    /// A message larger than the whole budget is admitted when nothing else is held. Connections
+    /// that reserve at the same moment may exceed the budget by one message each.
     pub(crate) fn try_reserve(&self, bytes: usize) -> Option<MemoryPermit> {
         let bytes = bytes.saturating_add(MESSAGE_OVERHEAD_BYTES);
         let held = self.held_bytes();

@@ -8,6 +8,7 @@ mod incoming;
 mod pump;
 mod session;
 
-pub(crate) use dial::{Dialled, Toward, dial};
+pub(crate) use dial::{DialError, Dialled, Toward, dial};
+pub(crate) use handover::at;
 pub(crate) use pump::{Outcome, Pump};
 pub(crate) use session::Ended;

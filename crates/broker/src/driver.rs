@@ -3,7 +3,10 @@
 mod backoff;
 
 use antiphon_errors::with_sources;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
 
 use self::backoff::Backoff;
 pub(crate) use self::backoff::jittered;
@@ -14,6 +17,7 @@ use crate::{
     limits::Limits,
     port::BrokerEvent,
     port_end::{PortEnd, Stop},
+    readers::Place,
     srv::SrvFollower,
     state::LeftServer,
 };
@@ -26,12 +30,19 @@ pub(crate) struct Driver {
     budget: MemoryBudget,
     backoff: Backoff,
     records: SrvFollower,
+    /// The server of the current connection, which readers dial too.
+    place: watch::Sender<Option<Place>>,
 }
 
 impl Driver {
-    pub(crate) fn new(config: BrokerConfig, port: PortEnd, budget: MemoryBudget) -> Self {
+    pub(crate) fn new(
+        config: BrokerConfig,
+        port: PortEnd,
+        budget: MemoryBudget,
+        place: watch::Sender<Option<Place>>,
+    ) -> Self {
         let backoff = Backoff::new(config.reconnect_min, config.reconnect_max);
-        Self { config, port, budget, backoff, records: SrvFollower::default() }
+        Self { config, port, budget, backoff, records: SrvFollower::default(), place }
     }
 
     /// Runs until the adapter is closed or cancelled, or until the caller drops the event channel.
@@ -109,6 +120,8 @@ impl Driver {
         let mut reported = dialled.info.clone();
         let mut next = Some(Box::new(dialled));
         while let Some(dialled) = next.take() {
+            let place = Place { server: dialled.server.clone(), address: dialled.address };
+            self.place.send_replace(Some(place));
             let pump = Pump::new(*dialled, &mut self.port, self.budget.clone(), &self.config);
             let (reason, behind, successor) = match pump.run(&mut self.port).await {
                 Outcome::Stopped(stop) => return Err(stop),
@@ -148,6 +161,7 @@ impl Driver {
 
     fn disconnected(&mut self, server_id: &str, reason: String, behind: bool) {
         tracing::debug!(reason, behind, "disconnected");
+        self.place.send_replace(None);
         let state = &mut self.port.state;
         if state.subscriptions.has_groups() {
             state.left = Some(LeftServer { id: server_id.to_owned(), at: Instant::now() });

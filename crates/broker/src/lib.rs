@@ -23,7 +23,8 @@
 //! - A server disconnects a client that reads too slowly: when a write takes longer than
 //!   `write_deadline` (10 s by default), or when more than `max_pending` bytes wait. The adapter
 //!   then reports [`BrokerEvent::Lagged`]. It also does so after any other disconnect that happens
-//!   before everything held back is known to have been read.
+//!   before everything held back is known to have been read. [`Readers`] spread a burst over
+//!   several connections.
 //! - While reading is paused, the adapter does not see the server's PINGs. It sends a PONG at each
 //!   ping interval instead, so that the server keeps the connection, and does not count missed
 //!   answers itself. Writing continues.
@@ -75,6 +76,7 @@ pub mod monitor;
 pub mod port;
 mod port_end;
 pub mod protocol;
+mod readers;
 mod relay;
 pub mod servers;
 pub mod srv;
@@ -95,6 +97,7 @@ pub use port::{
     BarrierId, BrokerCommand, BrokerEvent, Delivery, Operation, Publication, RefusedPublish,
     ServerInfo, SubscriptionId,
 };
+pub use readers::{Presence, Readers};
 pub use relay::{Relay, Relays};
 pub use servers::{ServerUrl, ServerUrlError};
 pub use srv::{Srv, SrvError};

@@ -98,7 +98,7 @@ impl MemoryBroker {
             item: None,
         };
         let task = tokio::spawn(connection.run());
-        Broker { commands, events, budget, stats, task }
+        Broker { commands, events, budget, readers: crate::Readers::default(), stats, task }
     }
 
     /// Publishes a message, as a separate client would.

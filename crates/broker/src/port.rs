@@ -150,6 +150,16 @@ pub enum BrokerEvent {
         /// The number of lost messages, if it is known.
         lost: Option<u64>,
     },
+    /// One of the [`Readers`](crate::Readers) has lost its connection, and perhaps messages of the shared
+    /// subscriptions. The server may keep it in their groups until its own pings fail.
+    ReaderLost {
+        /// The number of the reader, which is never reused.
+        number: u64,
+        /// The reason, as readable text.
+        reason: String,
+        /// True if it was behind, as for [`BrokerEvent::Lagged`].
+        lagged: bool,
+    },
     /// The adapter has closed. No event follows.
     Closed,
 }

@@ -4,9 +4,13 @@ use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    port::{BrokerCommand, BrokerEvent},
+    port::{BrokerCommand, BrokerEvent, SubscriptionId},
     state::{AdapterState, Offline},
 };
+
+/// The subscriptions of a reader whose messages the caller does not get.
+pub(crate) const DISCARDED: [SubscriptionId; 2] =
+    [SubscriptionId(1 << 56), SubscriptionId(1 << 57)];
 
 /// The command channel, the event channel, and the state between them.
 #[derive(Debug)]
@@ -28,6 +32,8 @@ pub(crate) struct CommandReceiver {
 #[derive(Debug)]
 pub(crate) struct EventSender {
     events: mpsc::Sender<BrokerEvent>,
+    /// For a reader: the event channel of the main connection, which takes its messages.
+    messages: Option<mpsc::Sender<BrokerEvent>>,
     shutdown: CancellationToken,
 }
 
@@ -72,6 +78,9 @@ impl EventSender {
     pub(crate) async fn room(&self) {
         // `stopped` reports a closed channel.
         drop(self.events.reserve().await);
+        if let Some(messages) = &self.messages {
+            drop(messages.reserve().await);
+        }
     }
 
     /// Waits until the adapter must end at once.
@@ -91,14 +100,29 @@ impl PortEnd {
         shutdown: CancellationToken,
     ) -> Self {
         let commands = CommandReceiver { commands, waiting: None };
-        Self { commands, state, events: EventSender { events, shutdown } }
+        Self { commands, state, events: EventSender { events, messages: None, shutdown } }
+    }
+
+    /// Sends messages to another channel than the other events.
+    pub(crate) fn with_messages_to(mut self, messages: mpsc::Sender<BrokerEvent>) -> Self {
+        self.events.messages = Some(messages);
+        self
     }
 
     /// Sends the waiting events to the caller. Returns false if the channel is full before all are
     /// sent.
     pub(crate) fn send_events(&mut self) -> bool {
         while let Some(event) = self.state.events.pop_front() {
-            match self.events.events.try_send(event) {
+            let mut channel = &self.events.events;
+            if let (BrokerEvent::Message(delivery), Some(messages)) =
+                (&event, &self.events.messages)
+            {
+                if DISCARDED.contains(&delivery.subscription) {
+                    continue;
+                }
+                channel = messages;
+            }
+            match channel.try_send(event) {
                 Ok(()) => {}
                 // `stopped` reports a closed channel. Until then, the event waits as in a full one.
                 Err(TrySendError::Full(event) | TrySendError::Closed(event)) => {

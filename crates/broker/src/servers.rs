@@ -49,6 +49,11 @@ impl Servers {
         Self { configured, discovered: Vec::new(), discover, first, last: None, order: None }
     }
 
+    /// Continues the turns after a server that is already in use.
+    pub(crate) fn after(self, server: &Server) -> Self {
+        Self { last: Some(server.url.clone()), ..self }
+    }
+
     /// Tries the servers in a random order, which stays the same when the cluster advertises them
     /// again. So the clients of a server that stops do not all move to the same one.
     pub(crate) fn shuffle(&mut self) {

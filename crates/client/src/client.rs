@@ -228,13 +228,21 @@ impl Client {
         collective: &Collective,
         reply_to: Option<&str>,
     ) -> Result<Exchange<'_>, ExchangeError> {
-        let (reply_to, subscription) = match reply_to {
-            Some(reply_to) => (reply_to.to_owned(), None),
-            None => {
-                let subject = reply_subject(collective, &self.signer, &id)?.to_string();
-                (subject.clone(), Some(self.connection.subscribe(subject).await?))
-            }
-        };
+        let Some(reply_to) = reply_to else { return self.open_for(id, collective, 0).await };
+        self.last_sent = None;
+        Ok(Exchange { client: self, id, reply_to: reply_to.to_owned(), subscription: None })
+    }
+
+    /// Opens an exchange in which this many nodes are asked by name at once. The replies of many nodes
+    /// arrive over several connections, and so not in the order that the count of a discovery needs.
+    pub(crate) async fn open_for(
+        &mut self,
+        id: RequestId,
+        collective: &Collective,
+        nodes: usize,
+    ) -> Result<Exchange<'_>, ExchangeError> {
+        let reply_to = reply_subject(collective, &self.signer, &id)?.to_string();
+        let subscription = Some(self.connection.subscribe_for(reply_to.clone(), nodes).await?);
         self.last_sent = None;
         Ok(Exchange { client: self, id, reply_to, subscription })
     }

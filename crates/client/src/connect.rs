@@ -19,6 +19,9 @@ use crate::config::{Profile, Security, TlsFiles};
 use crate::connection::{Connection, ConnectionError};
 use crate::signer::{Signer, SignerError};
 
+/// Limit on the replies that have arrived and are not decoded yet, in bytes. Further ones wait at the broker.
+const UNREAD_BYTES_MAX: usize = 256 << 20;
+
 /// The reason why a client could not connect.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -78,7 +81,7 @@ pub async fn connect(
     let connection =
         Connection::establish(broker.commands, broker.events, &servers, config.connect_timeout);
     let connection = connection.await.map_err(|error| with_defect(error, config.tls.as_ref()))?;
-    Ok(Client::new(profile, signer, connection, stop))
+    Ok(Client::new(profile, signer, connection.with_readers(broker.readers), stop))
 }
 
 /// Adds the defect of our certificate to a failure, because a broker reports only "bad certificate".
@@ -118,6 +121,7 @@ fn broker_config(profile: &Profile, signer: &Signer) -> Result<BrokerConfig, Con
     let mut broker = section.connection(signer.caller().as_str(), tls).spread();
     // The client then need not wait for gateways where there are none.
     broker.no_responders = true;
+    broker.memory_bytes_max = UNREAD_BYTES_MAX;
     broker.srv = config.srv.clone();
     broker.connect_timeout = config.connect_timeout;
     Ok(broker)

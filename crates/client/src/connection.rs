@@ -1,12 +1,14 @@
 //! A broker connection for a client, which subscribes, publishes and receives.
 
 mod arrivals;
+mod shared;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use antiphon_broker::{
-    BarrierId, BrokerCommand, BrokerEvent, Operation, Publication, RefusedPublish, SubscriptionId,
+    BarrierId, BrokerCommand, BrokerEvent, Operation, Publication, Readers, RefusedPublish,
+    SubscriptionId,
 };
 use antiphon_https::dns;
 use antiphon_reach::Origin;
@@ -32,6 +34,8 @@ pub struct Connection {
     backlog: VecDeque<(Instant, BrokerEvent)>,
     broker: String,
     next_id: u64,
+    readers: Readers,
+    shared: Option<shared::Shared>,
 }
 
 /// An event for a client that collects replies.
@@ -122,7 +126,20 @@ impl Connection {
             }
         };
         let (broker, backlog) = (server.url, VecDeque::new());
-        Ok(Self { commands, events: arrivals::timed(events), backlog, broker, next_id: 0 })
+        Ok(Self {
+            commands,
+            events: arrivals::timed(events),
+            backlog,
+            broker,
+            next_id: 0,
+            readers: Readers::default(),
+            shared: None,
+        })
+    }
+
+    /// Lets the replies of many nodes arrive over the adapter's further connections too.
+    pub(crate) fn with_readers(self, readers: Readers) -> Self {
+        Self { readers, ..self }
     }
 
     /// Returns the URL of the connected broker.
@@ -166,7 +183,11 @@ impl Connection {
     /// # Errors
     /// Returns an error if the connection has closed.
     pub async fn unsubscribe(&mut self, id: SubscriptionId) -> Result<(), ConnectionError> {
-        self.send(BrokerCommand::Unsubscribe { id }).await
+        let id = self.end_sharing(id);
+        match self.readers.unsubscribe(id) {
+            Some(command) => self.send(command).await,
+            None => Ok(()),
+        }
     }
 
     /// Publishes a message without headers.
@@ -222,6 +243,7 @@ impl Connection {
                 BrokerEvent::Message(_)
                 | BrokerEvent::Disconnected { .. }
                 | BrokerEvent::Lagged { .. }
+                | BrokerEvent::ReaderLost { .. }
                 | BrokerEvent::PublishRefused { .. } => {
                     self.backlog.push_back((at, event));
                 }
@@ -244,7 +266,9 @@ impl Connection {
                 Some(early) => early,
                 None => self.events.recv().await.ok_or(ConnectionError::Ended)?,
             };
-            if let Some(heard) = self.heard(at, event)? {
+            let heard = self.heard(at, event)?;
+            self.replace_broken_group();
+            if let Some(heard) = heard {
                 return Ok(heard);
             }
         }
@@ -269,12 +293,24 @@ impl Connection {
         match event {
             BrokerEvent::Message(delivery) => {
                 let origin = regions::origin(&delivery.headers);
-                let (subscription, payload) = (delivery.subscription, delivery.payload);
+                let Some(subscription) = self.known_id(delivery.subscription, at) else {
+                    return Ok(None);
+                };
+                let payload = delivery.payload;
                 Ok(Some(ConnectionEvent::Message { at, subscription, payload, origin }))
             }
-            BrokerEvent::Disconnected { reason } => Ok(Some(ConnectionEvent::Trouble(format!(
-                "the broker connection was lost: {reason}"
-            )))),
+            // Only a shared subscription can lose replies with a reader.
+            BrokerEvent::ReaderLost { .. } if self.shared.is_none() => Ok(None),
+            // The broker has closed it, so the other members get its share.
+            BrokerEvent::ReaderLost { lagged: true, .. } => {
+                self.heard(at, BrokerEvent::Lagged { lost: None })
+            }
+            BrokerEvent::Disconnected { reason } | BrokerEvent::ReaderLost { reason, .. } => {
+                self.on_member_lost();
+                Ok(Some(ConnectionEvent::Trouble(format!(
+                    "the broker connection was lost: {reason}"
+                ))))
+            }
             BrokerEvent::Lagged { lost } => {
                 let count = lost.map_or(String::new(), |lost| format!("{lost} "));
                 Ok(Some(ConnectionEvent::Trouble(format!(

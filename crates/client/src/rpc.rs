@@ -107,7 +107,9 @@ pub async fn call_as(
 ) -> Result<Results, CallError> {
     let main = client.config.main_collective.clone();
     let ttl = client.config.ttl;
-    let exchange = client.open_as(id, &main, None).await?;
+    let nodes = call.nodes.map_or(1, <[Identity]>::len);
+    let at_once = call.batches.map_or(nodes, |batches| batches.size.min(nodes));
+    let exchange = client.open_for(id, &main, at_once).await?;
     let mut run = Run::new(exchange, call, ttl)?;
     if let Err(error) = run.all(progress).await {
         // Nodes that have answered have also acted, so their replies must not be lost.

@@ -167,6 +167,7 @@ impl Gateway {
             Event::BrokerUp(info) => self.on_broker_up(info),
             Event::BrokerMoved(info) => self.local.broker.on_moved(info),
             Event::BrokerDown => self.on_broker_down(),
+            Event::ReaderLost => self.on_reader_lost(),
             Event::FromBroker(message) => self.on_broker(message),
             Event::BrokerLag(lag) => self.traffic.queues.set_lag(lag),
             Event::Unsubscribed { subscription } => self.local.on_unsubscribed(subscription),

@@ -3,7 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use antiphon_admin::servers::ServerFacts;
-use antiphon_broker::{MonitorError, MonitorPages, MonitorUrl, Monitors, Routez, Varz};
+use antiphon_broker::{
+    MonitorError, MonitorPages, MonitorUrl, MonitoredConnection, Monitors, Routez, Varz,
+};
 use futures_util::future::join_all;
 use tokio::{sync::Mutex, time::timeout};
 
@@ -47,9 +49,7 @@ async fn read_one(monitors: &Monitors, url: &MonitorUrl, clock: Clock) -> Server
         let mut pages = monitors.pages(url).await?;
         read_overview(&mut facts, &mut pages, clock.now().unix).await?;
         for connection in pages.most_pending().await? {
-            if let Some(gateway) = connection.name.strip_prefix(OUR_CONNECTIONS) {
-                facts.pending.insert(gateway.to_owned(), connection.pending_bytes);
-            }
+            note_pending(&mut facts, &connection);
         }
         Ok::<_, MonitorError>(())
     };
@@ -58,6 +58,15 @@ async fn read_one(monitors: &Monitors, url: &MonitorUrl, clock: Clock) -> Server
         Err(_) => Some(format!("no answer within {}s", PATIENCE.as_secs())),
     };
     ServerFacts { error, ..facts }
+}
+
+/// Notes the bytes that wait for a connection, if it is a gateway's. Of a gateway's connections the
+/// fullest counts, because the server's limit applies to each.
+pub fn note_pending(facts: &mut ServerFacts, connection: &MonitoredConnection) {
+    if let Some(gateway) = connection.name.strip_prefix(OUR_CONNECTIONS) {
+        let most = facts.pending.entry(gateway.to_owned()).or_default();
+        *most = connection.pending_bytes.max(*most);
+    }
 }
 
 /// Reads the pages about a server as a whole. `asked` is our clock, since 1970-01-01 UTC.

@@ -27,6 +27,7 @@ mod policy;
 mod query;
 mod rates;
 mod reach;
+mod readers;
 mod regions;
 mod reload;
 mod report;
@@ -180,6 +181,7 @@ pub(crate) struct State {
     route_cache: RouteCache,
     lifecycle: Lifecycle,
     pings: broker_pings::BrokerPings,
+    readers: readers::ReaderState,
     /// The last value of [`Event::BrokerLag`].
     lag: antiphon_core::Lag,
     stopping: bool,
@@ -205,6 +207,7 @@ impl Shell {
             let begun = Instant::now();
             self.handle(input)?;
             self.handle_queued(begun + TIME_SLICE);
+            self.follow_readers();
             self.follow_list();
             self.store_regions();
             busy += begun.elapsed();
@@ -345,6 +348,10 @@ impl Shell {
             Action::Subscribe { subscription, subject, group } => {
                 // A refusal of an earlier subscription no longer applies.
                 self.state.counters.allow(&not_permitted(subject.clone()));
+                if let Some(group) = group.as_ref().filter(|_| self.core.is_reply_subject(&subject))
+                {
+                    self.broker.share(subscription, &subject, group);
+                }
                 return self.broker.subscribe(subscription, subject, group);
             }
             Action::Unsubscribe { subscription } => return self.broker.unsubscribe(subscription),
@@ -353,6 +360,9 @@ impl Shell {
             }
             Action::Barrier { barrier } => {
                 self.interest.iter().for_each(InterestOut::on_published);
+                if self.core.counts_at(barrier) {
+                    return self.broker.ask_barrier_of_all(barrier);
+                }
                 return self.broker.ask_barrier(barrier);
             }
             Action::PingOnBroker { gateway } => self.ping_on_broker(&gateway),

@@ -160,7 +160,9 @@ impl Connection {
             BrokerEvent::Lagged { lost } => {
                 warn!(lost, "messages were lost, because the node was too slow")
             }
-            BrokerEvent::Unsubscribed { .. } | BrokerEvent::BarrierPassed { .. } => {}
+            BrokerEvent::Unsubscribed { .. }
+            | BrokerEvent::BarrierPassed { .. }
+            | BrokerEvent::ReaderLost { .. } => {}
             BrokerEvent::Closed => warn!("the broker adapter closed"),
         }
     }

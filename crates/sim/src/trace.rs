@@ -56,6 +56,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::BrokerUp(info) => (3, text(&info.url)),
         Event::BrokerMoved(info) => (30, text(&info.url)),
         Event::BrokerDown => (4, 0),
+        Event::ReaderLost => (4, 1),
         Event::FromBroker(message) => (5, text(&message.subject) ^ message.payload.len() as u64),
         Event::Unsubscribed { subscription } => (6, subscription.0),
         Event::BarrierPassed { barrier } => (7, barrier.0),

@@ -7,8 +7,8 @@ use std::sync::{
 };
 
 use antiphon_broker::{
-    Broker, BrokerCommand, BrokerEvent, Delivery, MemoryBudget, MemoryPermit, ServerInfo, Stats,
-    SubscriptionId,
+    Broker, BrokerCommand, BrokerEvent, Delivery, MemoryBudget, MemoryPermit, Readers, ServerInfo,
+    Stats, SubscriptionId,
 };
 use bytes::Bytes;
 use tokio::{
@@ -57,7 +57,14 @@ impl Channel {
         let count = Arc::<Count>::default();
         let task = tokio::spawn(serve(orders, facts.clone(), Arc::clone(&count)));
         let (budget, stats) = (MemoryBudget::new(INTAKE), Arc::<Stats>::default());
-        let broker = Broker { commands, events, budget, stats, task: tokio::spawn(async {}) };
+        let broker = Broker {
+            commands,
+            events,
+            budget,
+            readers: Readers::default(),
+            stats,
+            task: tokio::spawn(async {}),
+        };
         (broker, Self { events: facts, count, task })
     }
 

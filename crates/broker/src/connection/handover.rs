@@ -271,7 +271,7 @@ async fn superseded(tls: Option<&mut TlsOptions>) {
 }
 
 /// Waits until this time, or forever if there is none.
-pub(super) async fn at(instant: Option<Instant>) {
+pub(crate) async fn at(instant: Option<Instant>) {
     match instant {
         Some(instant) => sleep_until(instant).await,
         None => std::future::pending().await,

@@ -37,6 +37,7 @@ fn short(event: &BrokerEvent) -> String {
         | BrokerEvent::PublishRefused { .. }
         | BrokerEvent::PermissionDenied { .. }
         | BrokerEvent::SubscriptionAllowed { .. }
+        | BrokerEvent::ReaderLost { .. }
         | BrokerEvent::Lagged { .. }
         | BrokerEvent::Closed => format!("{event:?}"),
     }

@@ -15,6 +15,7 @@ mod login;
 mod monitors;
 mod moves;
 mod outage;
+mod readers;
 mod refusal;
 mod srv;
 mod support;

@@ -26,7 +26,7 @@ use super::local;
 use super::store::{Begun, Folder, Journal};
 use crate::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
 use crate::ddl::find;
-use crate::request::Ask;
+use crate::request::{Ask, new_request_id};
 use crate::results::RpcReply;
 use crate::tasks;
 
@@ -233,7 +233,8 @@ impl Driver {
         let agent = Agent::try_from(agent).map_err(ExchangeError::from)?;
         let filter = Filter { agent: vec![agent.to_string()], ..Filter::default() };
         let message = body.to_string().into_bytes();
-        let mut exchange = client.open(&main, None).await?;
+        let id = new_request_id(client.signer().version()).map_err(ExchangeError::from)?;
+        let mut exchange = client.open_for(id, &main, asked.nodes.len()).await?;
         for (collective, nodes) in &groups {
             let ask = Ask { collective, agent: &agent, filter: &filter, message: &message, ttl };
             exchange.send(&ask, Targets::Nodes(nodes)).await?;

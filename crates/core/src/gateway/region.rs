@@ -9,6 +9,7 @@ pub(crate) mod lookups;
 mod node_loss;
 mod observing;
 pub(crate) mod queue_groups;
+mod readers;
 mod refusals;
 pub(crate) mod siblings;
 pub(crate) mod subscriptions;

@@ -60,6 +60,8 @@ pub enum Event {
     BrokerMoved(BrokerInfo),
     /// The broker connection is lost. Messages that were not confirmed are in doubt.
     BrokerDown,
+    /// A further connection for replies is lost, and with it the replies that the broker gave it.
+    ReaderLost,
     /// A message from the region's broker.
     FromBroker(FromBroker),
     /// The gateway has fallen further behind its broker, or has caught up.

@@ -216,7 +216,8 @@ impl Builder {
                 broker.budget,
                 broker.stats,
                 metrics.barrier.clone(),
-            ),
+            )
+            .with_readers(broker.readers),
             links,
             gossip,
             interest,

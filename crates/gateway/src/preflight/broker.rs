@@ -299,6 +299,7 @@ impl<'a> Probe<'a> {
             | BrokerEvent::ConnectFailed { .. }
             | BrokerEvent::Unsubscribed { .. }
             | BrokerEvent::SubscriptionAllowed { .. }
+            | BrokerEvent::ReaderLost { .. }
             | BrokerEvent::BarrierPassed { .. }
             | BrokerEvent::Lagged { .. }
             | BrokerEvent::Closed => {}

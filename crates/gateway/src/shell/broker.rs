@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use antiphon_admin::BrokerCounts;
 use antiphon_broker::{
-    BarrierId, BrokerCommand, BrokerEvent, Delivery, MemoryBudget, Operation, Publication,
+    BarrierId, BrokerCommand, BrokerEvent, Delivery, MemoryBudget, Operation, Publication, Readers,
     RefusedPublish, ServerInfo, Stats, SubscriptionId,
 };
 use antiphon_core::{Alarm, BrokerInfo, DropReason, Event, FromBroker, MARK};
@@ -34,6 +34,7 @@ pub(crate) struct BrokerOut {
     barrier: Option<(BarrierId, Instant)>,
     latency: Histogram,
     pub(super) budget: MemoryBudget,
+    pub(super) readers: Readers,
     stats: Arc<Stats>,
     counts: BrokerCounts,
     /// True once an outage has been logged at WARN. Further failures are logged at DEBUG.
@@ -53,10 +54,15 @@ impl BrokerOut {
             barrier: None,
             latency,
             budget,
+            readers: Readers::default(),
             stats,
             counts: BrokerCounts::default(),
             outage_logged: false,
         }
+    }
+
+    pub(crate) fn with_readers(self, readers: Readers) -> Self {
+        Self { readers, ..self }
     }
 
     pub(super) fn counts(&self) -> BrokerCounts {
@@ -83,11 +89,21 @@ impl BrokerOut {
         self.submit(BrokerCommand::Subscribe { id, subject, group })
     }
 
+    pub(super) fn share(
+        &mut self,
+        subscription: antiphon_core::SubscriptionId,
+        subject: &str,
+        group: &str,
+    ) {
+        self.readers.share(SubscriptionId(subscription.0), subject.to_owned(), group.to_owned());
+    }
+
     pub(super) fn unsubscribe(
         &mut self,
         subscription: antiphon_core::SubscriptionId,
     ) -> Option<Event> {
-        self.submit(BrokerCommand::Unsubscribe { id: SubscriptionId(subscription.0) })
+        let command = self.readers.unsubscribe(SubscriptionId(subscription.0))?;
+        self.submit(command)
     }
 
     pub(super) fn publish(&mut self, subject: String, mark: &str, payload: Bytes) -> Option<Event> {
@@ -99,6 +115,17 @@ impl BrokerOut {
         let id = BarrierId(barrier.0);
         self.barrier = Some((id, Instant::now()));
         self.submit(BrokerCommand::Barrier { id })
+    }
+
+    /// Requests a barrier that the readers must pass too.
+    pub(super) fn ask_barrier_of_all(
+        &mut self,
+        barrier: antiphon_core::BarrierId,
+    ) -> Option<Event> {
+        let id = BarrierId(barrier.0);
+        self.barrier = Some((id, Instant::now()));
+        let command = self.readers.barrier(id)?;
+        self.submit(command)
     }
 
     /// Publishes a beacon, or an answer to a client. Neither came from another region, so it carries no
@@ -212,14 +239,22 @@ impl Shell {
             BrokerEvent::SubscriptionAllowed { subject } => {
                 self.state.counters.allow(&not_permitted(subject));
             }
-            BrokerEvent::Lagged { lost } => {
-                self.broker.counts.lagged += 1;
-                self.state.troubles.lagged = Some(self.clock.now().unix);
-                self.broker.counts.lost += lost.unwrap_or_default();
-                tracing::error!(lost, "the broker disconnected the gateway as a slow consumer");
+            BrokerEvent::Lagged { lost } => self.on_lagged(lost),
+            BrokerEvent::ReaderLost { number, reason, lagged } => {
+                if lagged {
+                    self.on_lagged(None);
+                }
+                self.on_reader_lost(number, &reason);
             }
             BrokerEvent::Closed => tracing::debug!("broker connection closed"),
         }
+    }
+
+    fn on_lagged(&mut self, lost: Option<u64>) {
+        self.broker.counts.lagged += 1;
+        self.state.troubles.lagged = Some(self.clock.now().unix);
+        self.broker.counts.lost += lost.unwrap_or_default();
+        tracing::error!(lost, "the broker disconnected the gateway as a slow consumer");
     }
 
     fn on_connected(&mut self, server: ServerInfo) {

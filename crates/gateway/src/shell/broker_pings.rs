@@ -8,11 +8,20 @@
 //! | `b.ping` | `a.pong.b` | `b`, or the broker with "no responders" |
 //! | `b` | `a.handled.b` | the broker with "no responders", because no gateway subscribes |
 //!
+//! The readers of `a` subscribe to `a.ping`, so that `a` is not gone while the broker holds one of them.
+//! Each also subscribes to `a.reader.NUMBER`. Once it has readers, `a` looks for its own dead connections
+//! with these requests instead of `a.ping`:
+//!
+//! | subject | reply subject | swallowed by |
+//! |---|---|---|
+//! | `a.main` | `a.pong.a` | an earlier main connection |
+//! | `a.reader.NUMBER` | `a.gone.NUMBER` | that lost reader |
+//!
 //! The broker may deny these subjects. The core then relies on links alone.
 
 use std::time::Duration;
 
-use antiphon_broker::{BrokerCommand, Delivery, Publication, SubscriptionId};
+use antiphon_broker::{BrokerCommand, Delivery, Presence, Publication, SubscriptionId};
 use antiphon_core::{BrokerPing, Event, GatewayId};
 use bytes::Bytes;
 
@@ -74,12 +83,30 @@ impl Shell {
         }
     }
 
+    /// Returns the subjects on which pings find readers, unless the broker denies them.
+    pub(super) fn presence_of_readers(&self) -> Option<Presence> {
+        let own = format!("{}{}", self.ping_prefix(), self.config.gateway);
+        let presence = Presence { common: format!("{own}.ping"), prefix: format!("{own}.reader.") };
+        self.state.pings.active.map(|_| presence)
+    }
+
     pub(super) fn ping_on_broker(&mut self, gateway: &GatewayId) {
         if self.state.pings.active.is_none() {
             return;
         }
         let prefix = self.ping_prefix();
-        for (suffix, answer) in [(".ping", "pong"), ("", "handled")] {
+        let has_readers = *gateway == self.config.gateway && self.state.readers.were_opened;
+        if has_readers {
+            for number in &self.state.readers.lost {
+                self.broker.offer(BrokerCommand::Request {
+                    subject: format!("{prefix}{gateway}.reader.{number}"),
+                    reply: format!("{prefix}{gateway}.gone.{number}"),
+                    payload: Bytes::new(),
+                });
+            }
+        }
+        let ping = if has_readers { ".main" } else { ".ping" };
+        for (suffix, answer) in [(ping, "pong"), ("", "handled")] {
             self.broker.offer(BrokerCommand::Request {
                 subject: format!("{prefix}{gateway}{suffix}"),
                 reply: format!("{prefix}{}.{answer}.{gateway}", self.config.gateway),
@@ -93,10 +120,19 @@ impl Shell {
         let tokens = delivery.subject.strip_prefix(&prefix).unwrap_or_default();
         let mut tokens = tokens.split('.').skip(1);
         let kind = tokens.next();
-        let gateway = tokens.next().and_then(|name| name.parse::<GatewayId>().ok());
+        let last = tokens.next();
+        let lost_readers = &mut self.state.readers.lost;
+        let gateway = last.and_then(|name| name.parse::<GatewayId>().ok());
         let ping = match (kind, gateway) {
-            (Some("ping"), None) => return self.answer_ping(&prefix, delivery),
+            (Some("ping" | "main"), None) => return self.answer_ping(&prefix, delivery),
+            (Some("gone"), _) => {
+                let gone = last.and_then(|number| number.parse().ok());
+                return lost_readers.retain(|number| Some(*number) != gone);
+            }
             (Some("pong"), Some(gateway)) if delivery.payload.is_empty() => {
+                if gateway == self.config.gateway && !lost_readers.is_empty() {
+                    return;
+                }
                 BrokerPing::NoSubscriber(gateway)
             }
             (Some("pong"), Some(gateway)) => BrokerPing::Answered(gateway),

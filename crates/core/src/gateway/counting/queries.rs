@@ -71,6 +71,10 @@ impl Queries {
         self.covered.append(&mut self.due);
     }
 
+    pub(crate) fn wait_for(&self, barrier: BarrierId) -> bool {
+        self.barrier == Some(barrier) && !self.covered.is_empty()
+    }
+
     /// Returns the queries that may be answered now.
     pub(super) fn on_barrier_passed(&mut self, barrier: BarrierId) -> Vec<Query> {
         if self.barrier == Some(barrier) { mem::take(&mut self.covered) } else { Vec::new() }

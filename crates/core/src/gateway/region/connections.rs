@@ -137,6 +137,16 @@ impl Connections {
         });
     }
 
+    pub(crate) fn watches(&self, gateway: &GatewayId) -> bool {
+        self.watched.contains_key(gateway)
+    }
+
+    /// Looks for a dead connection of this gateway, as after a reconnect.
+    pub(crate) fn on_reader_lost(&mut self, me: &GatewayId, now: Duration) {
+        self.watched.entry(me.clone()).or_insert_with(|| Watched::new(now));
+        self.change(me, Watched::begin_pings);
+    }
+
     pub(crate) fn on_goodbye(&mut self, gateway: &GatewayId) {
         self.change(gateway, |watched| watched.state = State::Gone);
     }

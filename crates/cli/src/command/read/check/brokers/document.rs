@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_broker::MonitoredConnection;
-use antiphon_gateway::servers::OUR_CONNECTIONS;
+use antiphon_gateway::servers::{OUR_CONNECTIONS, note_pending};
 
 use crate::check::facts::ServerFacts;
 
@@ -24,7 +24,7 @@ pub(super) fn connection(
     connection: &MonitoredConnection,
 ) {
     if let Some(gateway) = connection.name.strip_prefix(OUR_CONNECTIONS) {
-        facts.pending.insert(gateway.to_owned(), connection.pending_bytes);
+        note_pending(facts, connection);
         if gateway.split(' ').next() == Some(&facts.region) {
             accounts.of_gateways.insert(connection.account.clone());
         }

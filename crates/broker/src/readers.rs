@@ -1,0 +1,96 @@
+//! Further connections that share the messages of a queue group with the main connection.
+//!
+//! A server reads many publishers at once, but has one writer and one `max_pending` for each connection.
+//! In a burst, it disconnects even a subscriber that reads as fast as it can.
+//!
+//! The main connection stays in each group, so readers may come and go without a gap. Their messages
+//! arrive among its events, and count against its budget. Readers never publish.
+
+mod pool;
+mod reader;
+
+use std::collections::BTreeMap;
+
+use tokio::sync::mpsc;
+
+pub(crate) use self::pool::{Adapter, Place};
+use self::pool::{Order, Pool};
+use crate::port::{BarrierId, BrokerCommand, SubscriptionId};
+
+/// Limit on the orders that wait. Callers have one barrier open, and few shared subscriptions.
+const ORDERS_MAX: usize = 1 << 16;
+
+/// The handle for the readers of an adapter. It starts no task before [`Readers::open`]. The default
+/// handle belongs to no server, and opens nothing.
+#[derive(Debug, Default)]
+pub struct Readers {
+    /// The adapter, until the pool's task takes it.
+    adapter: Option<Box<Adapter>>,
+    orders: Option<mpsc::Sender<Order>>,
+    /// The commands that make the shared subscriptions.
+    shared: BTreeMap<SubscriptionId, BrokerCommand>,
+}
+
+/// The subjects that show whether a server still holds a reader's connection: a request to them then
+/// gets no "no responders". Readers discard these messages.
+#[derive(Clone, Debug)]
+pub struct Presence {
+    /// The subject of all readers.
+    pub common: String,
+    /// The prefix of each reader's own subject, which ends with its number.
+    pub prefix: String,
+}
+
+impl Readers {
+    pub(crate) fn new(adapter: Adapter) -> Self {
+        Self { adapter: Some(Box::new(adapter)), ..Self::default() }
+    }
+
+    /// Opens the readers in the background, and keeps them open. If the server refuses one, all close
+    /// for some minutes, because other clients need its last connections more.
+    pub fn open(&mut self, presence: Option<Presence>) {
+        if let Some(adapter) = self.adapter.take() {
+            let (orders, receiver) = mpsc::channel(ORDERS_MAX);
+            tokio::spawn(Pool::new(*adapter, self.shared.clone()).run(receiver));
+            self.orders = Some(orders);
+        }
+        self.order(Order::Open(presence));
+    }
+
+    /// Closes the readers without loss.
+    pub fn close(&self) {
+        self.order(Order::Close);
+    }
+
+    /// Adds the readers to a subscription that the caller also makes on the main connection.
+    pub fn share(&mut self, id: SubscriptionId, subject: String, group: String) {
+        let command = BrokerCommand::Subscribe { id, subject, group: Some(group) };
+        self.shared.insert(id, command.clone());
+        self.order(Order::Share(id, command));
+    }
+
+    /// Returns true if a subscription is shared.
+    pub fn is_sharing(&self) -> bool {
+        !self.shared.is_empty()
+    }
+
+    /// Ends a subscription on the readers, and then on the main connection. If no reader can have it,
+    /// returns the command for the caller to send.
+    #[must_use]
+    pub fn unsubscribe(&mut self, id: SubscriptionId) -> Option<BrokerCommand> {
+        let is_ordered = self.shared.remove(&id).is_some() && self.order(Order::Unsubscribe(id));
+        (!is_ordered).then_some(BrokerCommand::Unsubscribe { id })
+    }
+
+    /// Requests a barrier that passes only after each reader has delivered what its server has sent so
+    /// far, or was reported as lost. Without readers, returns the command for the caller to send.
+    #[must_use]
+    pub fn barrier(&self, id: BarrierId) -> Option<BrokerCommand> {
+        (!self.order(Order::Barrier(id))).then_some(BrokerCommand::Barrier { id })
+    }
+
+    /// Returns true if the pool's task has taken the order.
+    fn order(&self, order: Order) -> bool {
+        self.orders.as_ref().is_some_and(|orders| orders.try_send(order).is_ok())
+    }
+}

@@ -1,0 +1,215 @@
+//! Further connections in a queue group.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use antiphon_broker::{
+    BarrierId, BrokerConfig, BrokerEvent, Monitors, Presence, SubscriptionId, TlsOptions,
+};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
+
+use crate::support::{Client, NatsServer, Pki, Seen, await_cluster, config, relay};
+
+/// The main connection and its readers.
+const MEMBERS: usize = 9;
+const SUBJECT: &str = "answers";
+const DEADLINE: Duration = Duration::from_secs(60);
+
+async fn member(config: BrokerConfig) -> (Client, SubscriptionId) {
+    let mut client = Client::connect(config).await;
+    let id = client.subscribe(SUBJECT, Some("g")).await;
+    client.barrier().await;
+    client.broker.readers.share(id, SUBJECT.to_owned(), "g".to_owned());
+    (client, id)
+}
+
+fn monitors(server: &NatsServer) -> Monitors {
+    Monitors::new(vec![server.monitor().parse().unwrap()], None)
+}
+
+/// Waits until the set of connections in the group is as wanted, and returns it.
+async fn members(server: &NatsServer, wanted: impl Fn(&BTreeSet<u64>) -> bool) -> BTreeSet<u64> {
+    let monitors = monitors(server);
+    let polling = async {
+        loop {
+            let mut found = BTreeSet::new();
+            let reading = monitors.read(|subscriber| {
+                if subscriber.subjects.iter().any(|subject| subject == SUBJECT) {
+                    found.extend(subscriber.connection);
+                }
+            });
+            reading.await;
+            if wanted(&found) {
+                return found;
+            }
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(DEADLINE, polling).await.expect("the group has its members in time")
+}
+
+async fn open(client: &mut Client, server: &NatsServer) -> BTreeSet<u64> {
+    let presence = Presence { common: "all".to_owned(), prefix: "reader.".to_owned() };
+    client.broker.readers.open(Some(presence));
+    members(server, |found| found.len() == MEMBERS).await
+}
+
+async fn barrier_of_all(client: &mut Client) -> Seen {
+    assert!(client.broker.readers.barrier(BarrierId(0)).is_none());
+    let mut seen = client.until(|event| matches!(event, BrokerEvent::BarrierPassed { .. })).await;
+    seen.others.pop();
+    seen
+}
+
+/// Publishes numbers until `change` ends, and asserts that the client gets each once.
+async fn assert_lossless(publisher: &mut Client, client: &mut Client, change: impl Future) {
+    let mut sent = 0;
+    let publishing = async {
+        loop {
+            publisher.publish(SUBJECT, sent.to_string()).await;
+            sent += 1;
+            sleep(Duration::from_millis(1)).await;
+        }
+    };
+    tokio::select! { _ = change => {} () = publishing => {} }
+    let mut seen = Seen::default();
+    while seen.payloads.len() < sent {
+        seen.note(client.next().await);
+    }
+    seen.payloads.extend(barrier_of_all(client).await.payloads);
+    let mut numbers: Vec<usize> = seen.payloads.iter().map(|text| text.parse().unwrap()).collect();
+    numbers.sort_unstable();
+    assert_eq!(numbers, Vec::from_iter(0..sent));
+    assert!(seen.others.iter().all(|event| event.starts_with("Moved")), "{:?}", seen.others);
+}
+
+#[tokio::test]
+async fn burst_beyond_the_limit_of_one_connection_arrives_before_barrier_and_leave() {
+    let server = NatsServer::start("max_pending: 8MB\nwrite_deadline: 60s").await;
+    let mut publisher = Client::connect(config(&[server.url()])).await;
+    let (mut client, id) =
+        member(BrokerConfig { memory_bytes_max: 1, ..config(&[server.url()]) }).await;
+    open(&mut client, &server).await;
+    let mut burst = async || {
+        publisher.publish("all", "discarded").await;
+        for _ in 0..500 {
+            publisher.publish(SUBJECT, vec![b'x'; 50_000]).await;
+        }
+        publisher.barrier().await;
+    };
+
+    burst().await;
+    let seen = barrier_of_all(&mut client).await;
+    assert_eq!((seen.payloads.len(), seen.others), (500, Vec::new()));
+
+    burst().await;
+    assert!(client.broker.readers.unsubscribe(id).is_none());
+    let seen = client.until(|event| matches!(event, BrokerEvent::Unsubscribed { .. })).await;
+    assert_eq!((seen.payloads.len(), seen.others.len()), (500, 1));
+    members(&server, BTreeSet::is_empty).await;
+}
+
+#[tokio::test]
+async fn readers_come_and_go_without_loss() {
+    let server = NatsServer::start("").await;
+    let relay = relay::delayed(server.port(), Duration::from_millis(20)).await;
+    let mut publisher = Client::connect(config(&[server.url()])).await;
+    let (mut client, _) = member(config(&[relay::url(&relay)])).await;
+    for _ in 0..3 {
+        client.broker.readers.open(None);
+        assert_lossless(
+            &mut publisher,
+            &mut client,
+            members(&server, |found| found.len() == MEMBERS),
+        )
+        .await;
+        client.broker.readers.close();
+        assert_lossless(&mut publisher, &mut client, members(&server, |found| found.len() == 1))
+            .await;
+    }
+}
+
+#[tokio::test]
+async fn renewal_replaces_all_readers_without_loss() {
+    let pki = Pki::new();
+    let server = NatsServer::start(&pki.server_section("localhost")).await;
+    let with = |tls| BrokerConfig {
+        tls: Some(tls),
+        ..config(&[format!("tls://localhost:{}", server.port())])
+    };
+    let mut publisher = Client::connect(with(TlsOptions::fixed(pki.client("node")))).await;
+    let (renew, renewed) = watch::channel(pki.client("gw"));
+    let (mut client, _) = member(with(TlsOptions::renewed(renewed))).await;
+    let before = open(&mut client, &server).await;
+
+    renew.send(pki.client("gw")).unwrap();
+
+    let replaced = members(&server, |found| found.len() == MEMBERS && found.is_disjoint(&before));
+    assert_lossless(&mut publisher, &mut client, replaced).await;
+}
+
+#[tokio::test]
+async fn readers_leave_a_stopping_server_without_loss() {
+    let first = NatsServer::start_member("first", None).await;
+    let second = NatsServer::start_member("second", Some(&first)).await;
+    await_cluster(&[&first, &second]).await;
+    let mut publisher = Client::connect(config(&[second.url()])).await;
+    let (mut client, _) = member(config(&[first.url(), second.url()])).await;
+    open(&mut client, &first).await;
+
+    first.retire();
+
+    let moved = async {
+        members(&second, |found| found.len() == MEMBERS).await;
+        members(&first, BTreeSet::is_empty).await;
+    };
+    assert_lossless(&mut publisher, &mut client, moved).await;
+}
+
+#[tokio::test]
+async fn lost_readers_are_reported_before_a_barrier_and_replaced() {
+    let server = NatsServer::start("").await;
+    let inner = relay::delayed(server.port(), Duration::ZERO).await;
+    let outer = relay::delayed(server.port(), Duration::ZERO).await;
+    let (mut client, _) = member(config(&[relay::url(&outer)])).await;
+    // Only the readers pass the inner relay.
+    outer.set_target(inner.address());
+    let before = open(&mut client, &server).await;
+
+    inner.black_hole();
+    assert!(client.broker.readers.barrier(BarrierId(0)).is_none());
+    assert!(client.barrier().await.others.is_empty(), "publications do not wait for readers");
+    outer.set_target(([127, 0, 0, 1], server.port()).into());
+    inner.reset();
+
+    let seen = client.until(|event| matches!(event, BrokerEvent::BarrierPassed { .. })).await;
+    let lost = seen.others.iter().filter(|event| event.starts_with("ReaderLost"));
+    assert_eq!(lost.count(), MEMBERS - 1, "{seen:?}");
+    members(&server, |found| found.difference(&before).count() == MEMBERS - 1).await;
+}
+
+#[tokio::test]
+async fn full_server_gets_its_connections_back() {
+    let server = NatsServer::start("max_connections: 5").await;
+    let mut publisher = Client::connect(config(&[server.url()])).await;
+    let (mut client, _) = member(config(&[server.url()])).await;
+
+    client.broker.readers.open(None);
+
+    let given_back = timeout(DEADLINE, async {
+        let mut closed = 0;
+        while closed < MEMBERS - 1 {
+            sleep(Duration::from_millis(10)).await;
+            closed = 0;
+            let count = |_: &antiphon_broker::ClosedConnection<'_>| {
+                closed += 1;
+                std::ops::ControlFlow::Continue(())
+            };
+            monitors(&server).read_closed(count).await;
+        }
+    });
+    assert_lossless(&mut publisher, &mut client, async { given_back.await.unwrap() }).await;
+    members(&server, |found| found.len() == 1).await;
+}
