@@ -83,7 +83,7 @@ pub(super) const CHECKS: &[Check] = &[
         code: "BROK-006",
         title: "No gateway was cut off as a slow consumer within the hour",
         meaning: "The broker disconnected a gateway, because more data waited for it than \
-                  max_pending allows. That data is lost. One connection carries the replies of a \
+                  max_pending allows. That data is lost. A gateway reads the replies of a \
                   whole region: the default of 64 MB holds some 60,000 replies of 1 kB.",
         next: Advice::hint(
             "raise max_pending in nats-server's configuration, for example to 256MB",

@@ -97,7 +97,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-021",
         title: "max_pending of the broker is 64 MB or more",
-        meaning: "max_pending is below 64 MB. One connection carries the replies of a whole \
+        meaning: "max_pending is below 64 MB. A gateway reads the replies of a whole \
                   region. When more data waits, the server disconnects the gateway as a slow \
                   consumer, and the data is lost.",
         next: Advice::hint("set max_pending: 256MB in nats-server's configuration"),
