@@ -55,8 +55,8 @@ pub struct Evidence {
     pub client: ClientFacts,
     /// The callers of requests that were refused recently, by the id of the request.
     pub callers: BTreeMap<String, String>,
-    /// The copies on this machine that differ from their originals, with these; `None`: not compared.
-    pub stale_copies: Option<Vec<(PathBuf, PathBuf)>>,
+    /// The copies of certificates on this machine; `None` if the command could not look at them.
+    pub copies: Option<Copies>,
     /// Expected number of regions.
     pub expect_regions: Option<u64>,
     /// Expected number of gateways.
@@ -86,6 +86,15 @@ impl Spokes<'_> {
     pub(crate) fn separates(&self, region: &str, other: &str) -> bool {
         region != other && self.0.contains(region) && self.0.contains(other)
     }
+}
+
+/// The state of the installer's copies of certificates.
+#[derive(Clone, Debug)]
+pub enum Copies {
+    /// Each copy that differs from its original, with that original.
+    Stale(Vec<(PathBuf, PathBuf)>),
+    /// The file that names the originals is missing, as after a purge of the package.
+    WithoutSources(PathBuf),
 }
 
 impl Evidence {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Advice, Check, Cure, Evidence, Finding, Outcome, Test};
+use super::{Advice, Check, Cure, Evidence, Finding, Outcome, Test, evidence::Copies};
 use crate::output::human;
 
 pub(super) const CHECKS: &[Check] = &[
@@ -35,7 +35,7 @@ pub(super) const CHECKS: &[Check] = &[
                   gateway misses renewals and revocations. The service antiphon-certificates is not \
                   running, or refuses the originals. Only root on that machine can compare them.",
         next: Advice::hint(
-            "run systemctl enable --now antiphon-certificates; if it is running, journalctl -u \
+            "run systemctl start antiphon-certificates; if it is running, journalctl -u \
              antiphon-certificates shows why it copies nothing",
         ),
         test: Test::Running(copies),
@@ -72,16 +72,24 @@ fn signing_keys(evidence: &Evidence) -> Outcome {
 }
 
 fn copies(evidence: &Evidence) -> Outcome {
-    let Some(stale) = &evidence.stale_copies else {
-        return Outcome::inapplicable("needs root on the machine of an installed gateway")
-            .independent();
+    let findings = match &evidence.copies {
+        None => {
+            return Outcome::inapplicable("needs root on the machine of an installed gateway")
+                .independent();
+        }
+        Some(Copies::WithoutSources(file)) => {
+            let text = format!(
+                "antiphon-certificates copies no renewed certificate or CRL, because {} is missing",
+                file.display()
+            );
+            vec![Finding::advice(text).next(Advice::hint("run antiphon config new --install"))]
+        }
+        Some(Copies::Stale(stale)) => {
+            let texts = stale.iter().map(|(copy, original)| {
+                format!("{} stays behind its original, {}", copy.display(), original.display())
+            });
+            texts.map(Finding::advice).collect()
+        }
     };
-    let findings = stale.iter().map(|(copy, original)| {
-        Finding::advice(format!(
-            "{} stays behind its original, {}",
-            copy.display(),
-            original.display()
-        ))
-    });
     Outcome::of(findings, "on this machine").independent()
 }

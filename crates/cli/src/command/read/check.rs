@@ -216,7 +216,7 @@ async fn look(args: &Args) -> Result<Checked, Failure> {
         }
         Box::pin(probe::probe(&mut evidence, &gateway)).await;
         callers::look_up(&mut evidence, &gateway).await;
-        evidence.stale_copies = copies::stale(&evidence).await;
+        evidence.copies = copies::compare(&evidence).await;
     }
     Ok(judge(evidence))
 }

@@ -107,8 +107,12 @@ impl Plan<'_> {
     }
 
     fn next_state(&mut self, args: &Args, own: &Sources) -> Result<OwnCertificate, Failure> {
-        let was_used =
-            self.sources.as_ref().is_some_and(|used| used.certificate == own.certificate);
+        let was_used = match &self.sources {
+            Some(used) => used.certificate == own.certificate,
+            // A purge of the package deletes the list of sources, and leaves the keys.
+            None => folder::read(&own.key)
+                .is_ok_and(|key| !self.folder.differs(folder::KEY, &key, Role::Key)),
+        };
         let is_signed = own.certificate.exists();
         if args.peers.own_certificate {
             return Ok(if was_used || self.run == Run::First {

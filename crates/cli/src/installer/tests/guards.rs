@@ -146,3 +146,14 @@ async fn own_certificates_need_no_name_in_dns() {
     assert_eq!(config.seeds, ["b.example.net:7440".parse().unwrap()]);
     assert_eq!(config.naming.names["us"], ["b.example.net", "b.example.net.antiphon"]);
 }
+
+#[tokio::test]
+async fn own_certificate_stays_in_use_after_a_purge() {
+    let machine = Machine::new("");
+    machine.install(&format!("{JOIN} --own-certificate")).await;
+    machine.folder.remove(folder::SOURCES).unwrap();
+
+    machine.install("").await;
+
+    assert_eq!(machine.installed(folder::KEY), machine.installed(folder::OWN_KEY));
+}

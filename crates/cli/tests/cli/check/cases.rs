@@ -793,8 +793,8 @@ fn runtime() -> Vec<(&'static str, Break)> {
         }),
         ("IDENT-033", |evidence| first(evidence).daemon.trust.may_sign_certificates = true),
         ("IDENT-034", |evidence| {
-            evidence.stale_copies =
-                Some(vec![("/etc/antiphon/crl.pem".into(), "/etc/puppet/ssl/crl.pem".into())]);
+            let stale = vec![("/etc/antiphon/crl.pem".into(), "/etc/puppet/ssl/crl.pem".into())];
+            evidence.copies = Some(antiphon_cli::check::evidence::Copies::Stale(stale));
         }),
         ("RUNT-007", |evidence| evidence.asked[0].here = Some(NOW - Duration::from_secs(9))),
         ("RUNT-008", |evidence| {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antiphon_admin::Setup;
-use antiphon_cli::check::{self, Evidence, show::Checked};
+use antiphon_cli::check::{self, Evidence, evidence::Copies, show::Checked};
 
 use super::{
     cases::{self, NOW, first},
@@ -78,7 +78,7 @@ fn weakened_guards_are_advice_with_the_whole_command() {
     for (code, cure) in [
         ("IDENT-032", "antiphon config new --install --apply-whitelist"),
         ("IDENT-033", "antiphon config new --install --own-certificate"),
-        ("IDENT-034", "systemctl enable --now antiphon-certificates"),
+        ("IDENT-034", "systemctl start antiphon-certificates"),
     ] {
         assert_eq!(check::exit(&check::run(&failing(code)), true), antiphon_cli::Exit::Good);
         assert!(short(failing(code), Setup::Installer).contains(cure), "{code}");
@@ -110,4 +110,14 @@ fn only_gateway_behind_a_cut_line_needs_no_second_one() {
     let text = short(evidence, Setup::Installer);
 
     assert!(text.contains("MEMB-016 warning") && !text.contains("start"), "{text}");
+}
+
+#[test]
+fn renewals_that_a_purge_has_ended_are_advice() {
+    let mut evidence = good::evidence();
+    evidence.copies = Some(Copies::WithoutSources("sources.toml".into()));
+
+    assert_eq!(check::exit(&check::run(&evidence), true), antiphon_cli::Exit::Good);
+    let text = short(evidence, Setup::Installer);
+    assert!(text.contains("is missing -> run antiphon config new --install\n"), "{text}");
 }
