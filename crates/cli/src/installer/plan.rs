@@ -86,6 +86,7 @@ impl<'a> Plan<'a> {
             Values::Given(answers) => plan.use_answers(args, *answers)?,
             Values::Installed => plan.change_installed(args)?,
         }
+        plan.require_unexpired_vouch_certificate(args)?;
         if run == Run::Afresh {
             for section in KEPT {
                 set(plan.document.as_table_mut(), section, plan.before.get(section));

@@ -1,8 +1,10 @@
 //! The certificates that a gateway with `--peer` uses, and those that it must request first.
 
-use std::path::absolute;
+use std::path::{Path, absolute};
 
-use antiphon_identity::{inspect::Inspected, puppet_ca::GATEWAY_SUFFIX, v1::CallerLists};
+use antiphon_identity::{
+    Date, UnixTime, inspect::Inspected, puppet_ca::GATEWAY_SUFFIX, v1::CallerLists,
+};
 
 use super::{Plan, Run};
 use crate::{
@@ -136,6 +138,26 @@ impl Plan<'_> {
             self.warnings.push("the gateway has a copy of the agent's key again: to end that, give --own-certificate".to_owned());
         }
         Ok(OwnCertificate::Unused)
+    }
+
+    /// Fails if `--vouch-certificate` would install an expired certificate. A gateway starts with one,
+    /// so the check of the configuration would let it replace a valid one.
+    pub(super) fn require_unexpired_vouch_certificate(&self, args: &Args) -> Result<(), Failure> {
+        let Some(file) = &args.vouch_certificate else { return Ok(()) };
+        let end_of =
+            |file: &Path| Some(Inspected::from_file(file).ok()?.first()?.leaf.validity.not_after);
+        // Puppet names the installed certificate in each run, which must still make other changes.
+        let installed = end_of(&self.folder.file(folder::VOUCH_CERTIFICATE));
+        match end_of(file) {
+            Some(end) if end < UnixTime::now() && Some(end) != installed => {
+                Err(stop(format_args!(
+                    "--vouch-certificate: {} expired at {}: give a valid one, or use --renew-vouch",
+                    file.display(),
+                    Date(end)
+                )))
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Chooses between the installed certificate to vouch with, the operator's files, and a request.

@@ -157,3 +157,17 @@ async fn own_certificate_stays_in_use_after_a_purge() {
 
     assert_eq!(machine.installed(folder::KEY), machine.installed(folder::OWN_KEY));
 }
+
+#[tokio::test]
+async fn expired_vouch_certificate_replaces_no_other() {
+    let machine = Machine::new("");
+    let join = machine.with_ca("us", &Authority::new("us").pem());
+    machine.install(&join).await;
+    let subject = Subject::host("old.privileged.mcollective").with_key_file(RSA_KEY.as_ref());
+    let expired = machine.ca.write("vouch", &subject.long_expired());
+
+    assert!(machine.error(&join).await.contains("expired at"));
+
+    fs::copy(expired.certificate, machine.folder.file(folder::VOUCH_CERTIFICATE)).unwrap();
+    assert!(machine.plan(&join).await.is_ok());
+}
