@@ -11,13 +11,16 @@ use crate::{
     Failure,
     installer::{
         Args,
-        document::{entries_mut, get_mut, list, set},
+        document::{entries_mut, get_mut, list, set, texts},
         folder,
         read::{peer_ca::PeerCa, peering::Peering},
         record::Record,
         stop,
     },
 };
+
+/// The ends of the names that an entry of `[[vouch.callers]]` admits if it has no `allow`.
+const DEFAULT_SUFFIXES: [&str; 2] = [".mcollective", ".choria"];
 
 impl Plan<'_> {
     pub(super) fn use_peering(
@@ -63,7 +66,14 @@ impl Plan<'_> {
         removal.apply(&mut self.document);
         self.set_switches(args);
         let change: Change<&dyn TableLike> = Change { old: old.as_table(), new: new.as_table() };
+        let had_allow: Vec<_> =
+            self.callers().iter().map(|entry| entry.contains_key("allow")).collect();
         let mut conflicts = merge(self.document.as_table_mut(), change);
+        for (entry, had_allow) in self.callers().into_iter().zip(had_allow) {
+            if !had_allow && entry.contains_key("allow") {
+                keep_default_suffixes(entry);
+            }
+        }
         if !removal.regions.is_empty() {
             // The section stays as long as it has callers, whether it was edited or not.
             conflicts.retain(|key| key != "vouch");
@@ -87,6 +97,7 @@ impl Plan<'_> {
             let keeps_names = entry.get("as").and_then(Item::as_str) == Some("{id}");
             if keeps_names && !entry.contains_key("allow") {
                 set(entry, "allow", Some(&list(&whitelist.value)));
+                keep_default_suffixes(entry);
             }
         }
         Ok(())
@@ -94,5 +105,29 @@ impl Plan<'_> {
 
     fn callers(&mut self) -> Vec<&mut dyn TableLike> {
         entries_mut(get_mut(&mut self.document, &["vouch", "callers"]))
+    }
+}
+
+/// Restricts the `callers` of an entry that has just got `allow`. That key replaces the default
+/// suffixes, so a pattern such as `*` would admit further names of the whitelist.
+fn keep_default_suffixes(entry: &mut dyn TableLike) {
+    // The patterns of such an entry also match callers with tokens, whose names have no suffix.
+    if entry.contains_key("issuers") || entry.contains_key("trusted_signers") {
+        return;
+    }
+    let patterns = texts(entry.get("callers"));
+    let mut narrowed = Vec::new();
+    for pattern in &patterns {
+        if pattern.ends_with('*') {
+            narrowed.extend(DEFAULT_SUFFIXES.map(|suffix| format!("{pattern}{suffix}")));
+        } else if DEFAULT_SUFFIXES.iter().any(|suffix| pattern.ends_with(suffix)) {
+            narrowed.push((*pattern).to_owned());
+        }
+    }
+    if narrowed.is_empty() {
+        // The entry has admitted no caller so far.
+        entry.remove("allow");
+    } else if narrowed != patterns {
+        set(entry, "callers", Some(&list(narrowed)));
     }
 }

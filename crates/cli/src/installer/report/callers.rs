@@ -101,7 +101,9 @@ pub(super) fn warnings(plan: &Plan<'_>, config: &Config) -> Vec<String> {
                  [[vouch.callers]] was written by hand: change its as = \"{{id}}\""
             ));
         }
-        if let (None, Some(found)) = (&entry.trust.allow, whitelist(plan)) {
+        if let (None, Some(found)) = (&entry.trust.allow, whitelist(plan))
+            && entry.bypasses(&found.value)
+        {
             warnings.push(format!(
                 "{callers} need not match certname_whitelist in {}: to require that, run {AGAIN} --apply-whitelist",
                 found.source

@@ -171,3 +171,22 @@ async fn expired_vouch_certificate_replaces_no_other() {
     fs::copy(expired.certificate, machine.folder.file(folder::VOUCH_CERTIFICATE)).unwrap();
     assert!(machine.plan(&join).await.is_ok());
 }
+
+#[tokio::test]
+async fn whitelist_admits_no_further_caller_through_edited_patterns() {
+    let machine = Machine::new("");
+    machine.install(&machine.with_ca("us", &Authority::new("us").pem())).await;
+    machine.edit(|text| {
+        text.replace("choria=*.mcollective", "choria=*")
+            + "[[vouch.callers]]\nfrom = ['us']\nca = 'us-ca.pem'\ncallers = ['*.example.net']\nas = '{id}'\n"
+    });
+    set_whitelist(&machine, &format!("{ALICE}, ^foreman"));
+
+    let Outcome { config, warnings, .. } = machine.run("--apply-whitelist").await;
+
+    let entries = &config.vouch.as_ref().unwrap().settings().callers;
+    let matches = |id: &str| entries[0].callers.iter().any(|pattern| pattern.matches(id));
+    assert!(matches("choria=alice.mcollective") && !matches("choria=foreman.example.net"));
+    assert!(entries[0].trust.allow.is_some() && entries[1].trust.allow.is_none());
+    assert!(!warnings.contains("--apply-whitelist"), "{warnings}");
+}
