@@ -74,6 +74,7 @@ impl Plan<'_> {
                 keep_default_suffixes(entry);
             }
         }
+        self.add_collectives(args);
         if !removal.regions.is_empty() {
             // The section stays as long as it has callers, whether it was edited or not.
             conflicts.retain(|key| key != "vouch");
@@ -86,6 +87,17 @@ impl Plan<'_> {
             format!("{}: {key} is not updated, because it was edited by hand", file.display())
         }));
         Ok(())
+    }
+
+    /// Adds the collectives of this run that the merge leaves out, because they were removed by hand.
+    fn add_collectives(&mut self, args: &Args) {
+        let exported = get_mut(&mut self.document, &["export", "collectives"]);
+        let Some(exported) = exported.and_then(Item::as_array_mut) else { return };
+        for name in &args.collective {
+            if exported.iter().all(|value| value.as_str() != Some(name.as_str())) {
+                exported.push(name.as_str());
+            }
+        }
     }
 
     /// Narrows the operator's own entries too, unless they have their own patterns.

@@ -114,3 +114,14 @@ async fn transit_is_the_default_only_of_a_new_installation() {
     assert!(!machine.install(JOIN).await.transit);
     assert!(machine.install("--transit").await.transit);
 }
+
+#[tokio::test]
+async fn collective_that_was_removed_by_hand_returns_only_by_option() {
+    let machine = Machine::new("");
+    let both = "--collective mcollective --collective web";
+    machine.install(&format!("{JOIN} {both}")).await;
+    machine.edit(|text| text.replace(", \"web\"", ""));
+
+    assert_eq!(machine.install("").await.export.len(), 1);
+    assert_eq!(machine.install(both).await.export.len(), 2);
+}
