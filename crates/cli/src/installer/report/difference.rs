@@ -8,6 +8,7 @@ use crate::{
         AGAIN,
         document::{get, texts},
         plan::{Plan, Run},
+        removal::hosts_by_region,
     },
     output::{CommandLine, human},
 };
@@ -39,6 +40,7 @@ pub(crate) fn warnings(plan: &Plan<'_>) -> Vec<String> {
     let mut warnings = Vec::from_iter(lost_collectives(plan));
     if plan.run == Run::Afresh {
         warnings.extend(changes(plan).iter().filter_map(dropped_guard));
+        warnings.extend(admitted_siblings(plan));
     }
     warnings
 }
@@ -51,6 +53,21 @@ fn lost_collectives(plan: &Plan<'_>) -> Option<String> {
     let command = all.fold(CommandLine::new(AGAIN), |line, name| line.option("--collective", name));
     (!lost.is_empty()).then(|| {
         format!("requests to {} no longer cross: to keep them, run {command}", human::list(&lost))
+    })
+}
+
+/// Warns of refused hosts that Choria's files bring back, because `--force` forgets `--remove`.
+fn admitted_siblings(plan: &Plan<'_>) -> Option<String> {
+    let peering = plan.peering.as_ref()?;
+    let mut regions = hosts_by_region(&plan.before).into_values();
+    let admitted = regions.find(|hosts| hosts.contains(&peering.site.host))?;
+    let unnamed = &peering.site.siblings - &peering.options.siblings;
+    let hosts = Vec::from_iter(&unnamed - &admitted).join(",");
+    (!hosts.is_empty()).then(|| {
+        format!(
+            "--force admits brokers of this cluster that were refused: to shut them out, run \
+             {AGAIN} --remove {hosts}"
+        )
     })
 }
 

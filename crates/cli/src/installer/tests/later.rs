@@ -125,3 +125,18 @@ async fn collective_that_was_removed_by_hand_returns_only_by_option() {
     assert_eq!(machine.install("").await.export.len(), 1);
     assert_eq!(machine.install(both).await.export.len(), 2);
 }
+
+#[tokio::test]
+async fn force_names_a_removed_sibling_that_returns() {
+    let machine = Machine::new("");
+    machine.install(&format!("{JOIN} --sibling b2.example.net,b3.example.net")).await;
+    machine.install("--remove b3.example.net").await;
+
+    let mut plan = machine.plan(&format!("{JOIN} --force")).await.unwrap();
+    // Finding them in Choria's files would need running brokers.
+    let found = ["b2.example.net", "b3.example.net"].map(str::to_owned);
+    plan.peering.as_mut().unwrap().site.siblings.extend(found);
+
+    let warnings = difference::warnings(&plan).join("\n");
+    assert!(warnings.ends_with("--remove b3.example.net"), "{warnings}");
+}
