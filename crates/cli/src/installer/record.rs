@@ -122,7 +122,7 @@ impl Options {
     /// Notes a name of `--peer` or `--sibling`, and returns its host.
     fn admit<'a>(&mut self, certname: &'a str) -> &'a str {
         let host = host_of(certname);
-        self.removed.retain(|name| name != host);
+        self.removed.retain(|name| host_of(name) != host);
         if host != certname {
             self.own_certificates.insert(host.to_owned());
         }
@@ -138,7 +138,12 @@ impl Options {
             gateways.retain(|gateway| !hosts.contains(gateway.host()));
         }
         self.siblings.retain(|host| !hosts.contains(host));
-        self.own_certificates.retain(|host| !hosts.contains(host));
+        for host in hosts {
+            // The gateway recognises a retired host by the name in its certificate.
+            if self.own_certificates.remove(host) {
+                self.removed.push(format!("{host}{GATEWAY_SUFFIX}"));
+            }
+        }
         self.removed.extend(regions.iter().chain(hosts).cloned());
         self.removed.drain(..self.removed.len().saturating_sub(REMOVED_MAX));
     }

@@ -140,3 +140,14 @@ async fn force_names_a_removed_sibling_that_returns() {
     let warnings = difference::warnings(&plan).join("\n");
     assert!(warnings.ends_with("--remove b3.example.net"), "{warnings}");
 }
+
+#[tokio::test]
+async fn removed_host_is_recorded_with_its_own_certificate() {
+    let machine = Machine::new("");
+    machine.install(&format!("{JOIN},b2.example.net.antiphon")).await;
+
+    let config = machine.install("--remove b2.example.net").await;
+
+    assert_eq!(config.removed, ["b2.example.net.antiphon", "b2.example.net"]);
+    assert!(machine.install("--peer us=b2.example.net").await.removed.is_empty());
+}
