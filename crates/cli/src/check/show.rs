@@ -14,8 +14,9 @@ use crate::output::{
     table::{Cell, Column, Table, Tone},
 };
 
-/// The most codes in one line about checks without a result.
-const CODES_MAX: usize = 12;
+/// The most codes in one line about checks without a result. A healthy cluster without monitors has
+/// more than twenty.
+const CODES_MAX: usize = 32;
 /// The most findings of one check in the short form of a summary.
 const SHORT_FINDINGS_MAX: usize = 3;
 
@@ -149,6 +150,8 @@ impl Checked {
         let gaps = self
             .answers
             .iter()
+            // The summary counts a check with findings as a warning or a problem.
+            .filter(|answer| answer.outcome.findings.is_empty())
             .filter_map(|answer| Some((answer.check.code, answer.outcome.gap()?)));
         let (codes, mut reasons): (Vec<&str>, Vec<&str>) = gaps.unzip();
         reasons.dedup();

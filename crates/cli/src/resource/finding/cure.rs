@@ -114,8 +114,8 @@ impl Cure<'_> {
             }
             Self::Monitors => run("open the monitoring port of each broker, and ")
                 .words(": docs/choria.md#monitor-a-cluster"),
-            Self::ApplyWhitelist => run("").words(" --apply-whitelist"),
-            Self::OwnCertificate => run("").words(" --own-certificate"),
+            Self::ApplyWhitelist => run("on its machine, ").words(" --apply-whitelist"),
+            Self::OwnCertificate => run("on its machine, ").words(" --own-certificate"),
             Self::Renew(names) => match names.iter().find(|name| name.ends_with(GATEWAY_SUFFIX)) {
                 Some(name) => Advice::hint("after puppetserver ca clean --certname ")
                     .value(name)
