@@ -5,11 +5,12 @@ mod service;
 mod transit;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
 use antiphon_admin::{Fault, ForgetGatewayQuery, ReloadOutcome, Report, Severity};
+use antiphon_core::{GatewayId, RegionId};
 use antiphon_gateway::config::{self, Config};
 use tokio::time::sleep;
 
@@ -29,8 +30,11 @@ use crate::{
     },
 };
 
-/// The time that a gateway gets to act on a change: to close links, or to receive routes and halts.
+/// The time that a gateway gets to receive routes and halts after a change.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
+/// The time for the link of a removed host to end. A gateway first gives such a peer ten seconds to
+/// present another certificate.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The files after a run.
 pub(crate) struct Written {
@@ -139,7 +143,8 @@ pub(super) fn delete_unused(plan: &Plan<'_>, config: &Config) -> Result<(), Fail
     files.filter(|name| !is_used(name)).try_for_each(|name| plan.folder.remove(&name))
 }
 
-/// Makes the gateway stop expecting those on hosts that it no longer admits.
+/// Waits until the links with hosts that are no longer admitted have ended, and has their gateways
+/// forgotten.
 async fn forget_removed(plan: &Plan<'_>, gateway: &mut AdminConnection) -> Result<(), Failure> {
     if plan.has_list() {
         return Ok(());
@@ -147,20 +152,16 @@ async fn forget_removed(plan: &Plan<'_>, gateway: &mut AdminConnection) -> Resul
     let [before, after] = [&plan.before, &plan.document]
         .map(|document| hosts_by_region(document).into_values().flatten().collect::<BTreeSet<_>>());
     let removed = &before - &after;
-    let core = gateway.report().await?.core;
-    let target = Target::of(&core);
+    let report = gateway.report().await?;
+    let target = Target::of(&report.core);
     let start = Instant::now();
-    for member in
-        core.gateways.iter().filter(|member| removed.contains(&plain_host(&member.endpoint)))
-    {
-        let name = &member.gateway;
-        let query =
-            ForgetGatewayQuery { gateway: name.clone(), region: member.region.clone(), by: who() };
+    for (name, region) in &gateways_on(&removed, &report) {
+        let query = ForgetGatewayQuery { gateway: name.clone(), region: region.clone(), by: who() };
         // The gateway refuses while the link is still closing, and after it has forgotten by itself.
         while let Err(reason) = gateway.ask(&target, &query, SETTLE_TIMEOUT).await?
-            && gateway.report().await?.core.gateways.iter().any(|known| known.gateway == *name)
+            && gateways_on(&removed, &gateway.report().await?).contains_key(name)
         {
-            if start.elapsed() > SETTLE_TIMEOUT {
+            if start.elapsed() > CLOSE_TIMEOUT {
                 warn(format_args!(
                     "{name} is still expected ({reason}): run antiphon gateway forget {name}"
                 ));
@@ -170,6 +171,16 @@ async fn forget_removed(plan: &Plan<'_>, gateway: &mut AdminConnection) -> Resul
         }
     }
     Ok(())
+}
+
+/// Returns the gateways on these hosts that are known or still linked, with their regions.
+fn gateways_on(hosts: &BTreeSet<String>, report: &Report) -> BTreeMap<GatewayId, RegionId> {
+    let core = &report.core;
+    let known =
+        core.gateways.iter().map(|member| (&member.endpoint, &member.gateway, &member.region));
+    let linked = core.links.iter().map(|link| (&link.endpoint, &link.gateway, &link.region));
+    let found = known.chain(linked).filter(|(address, ..)| hosts.contains(&plain_host(address)));
+    found.map(|(_, name, region)| (name.clone(), region.clone())).collect()
 }
 
 /// Waits until the faults that follow each start have ended, or have shown that they last.
