@@ -24,7 +24,7 @@
     <testcase classname="antiphon.check.identity" name="IDENT-025 Regions that a URI can add"><skipped message="not checked at us-2, which did not answer (the rest: nothing to note)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-030 Renewed certificates have a known CA"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-031 The list has room for revocations"><skipped message="not checked at us-2, which did not answer"/></testcase>
-    <testcase classname="antiphon.check.identity" name="IDENT-032 Vouching admits no caller whom the nodes' whitelist refuses"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports one)"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-032 Vouching admits only callers on the nodes' whitelist"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports one)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-033 No key of a gateway may sign certificates"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports one)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-034 Copies of certificates follow their originals"><skipped message="needs root on the machine of an installed gateway"/></testcase>
   </testsuite>
