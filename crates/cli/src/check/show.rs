@@ -153,12 +153,16 @@ impl Checked {
             // The summary counts a check with findings as a warning or a problem.
             .filter(|answer| answer.outcome.findings.is_empty())
             .filter_map(|answer| Some((answer.check.code, answer.outcome.gap()?)));
-        let (codes, mut reasons): (Vec<&str>, Vec<&str>) = gaps.unzip();
-        reasons.dedup();
-        let reason = match reasons.as_slice() {
-            [] => return String::new(),
-            [only] => only,
-            _ => "antiphon check -o wide shows why",
+        let (codes, reasons): (Vec<&str>, Vec<&str>) = gaps.unzip();
+        let count = |reason: &str| reasons.iter().filter(|other| **other == reason).count();
+        let reason = match reasons.iter().copied().max_by_key(|reason| count(reason)) {
+            None => return String::new(),
+            Some(only) if count(only) == codes.len() => only.to_owned(),
+            // One cause, such as a silent gateway, can leave nearly all checks without a result.
+            Some(main) if count(main) > codes.len() / 2 => {
+                format!("{main}; antiphon check -o wide shows the other reasons")
+            }
+            Some(_) => "antiphon check -o wide shows why".to_owned(),
         };
         let codes = match codes.len() {
             ..=CODES_MAX => codes.join(", "),
