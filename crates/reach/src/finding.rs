@@ -10,7 +10,7 @@ pub const INTERRUPTED: &str =
 #[derive(Debug)]
 pub enum Finding {
     /// Gateways answered.
-    Judged(Judgement),
+    Judged(Box<Judgement>),
     /// No gateway answered.
     Unanswered(Silence),
     /// No region can change the result, or the user has interrupted the command.

@@ -231,7 +231,7 @@ impl Inquiry {
         } else if !self.attempt.is_final(as_of) && !judgement.has_mute_gateway {
             judgement.missing.add_unknown("the gateways have stopped answering");
         }
-        Finding::Judged(judgement)
+        Finding::Judged(Box::new(judgement))
     }
 
     fn review(&mut self, now: Duration) -> Step {

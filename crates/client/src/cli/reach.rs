@@ -181,7 +181,7 @@ async fn judgement_of(
     let judgement = match finding {
         Finding::Unneeded => Judgement::default(),
         Finding::Unanswered(silence) => fallback::predict(silence, purpose, answered, client).await,
-        Finding::Judged(judgement) => judgement,
+        Finding::Judged(judgement) => *judgement,
     };
     // A job may have a read-only home directory, so errors are ignored. `ask_gateways` is meant for it.
     if judgement.has_mute_gateway {

@@ -201,7 +201,7 @@ impl World {
         let RunningSearch { region, filter, requests, began, found, .. } = search;
         let mut judgement = antiphon_reach::Judgement::default();
         match finding {
-            Finding::Judged(judged) => judgement = judged,
+            Finding::Judged(judged) => judgement = *judged,
             // These clients have had answers of gateways before.
             Finding::Unanswered(_) => judgement.missing.add_unknown("no gateway answers"),
             Finding::Unneeded => {}
