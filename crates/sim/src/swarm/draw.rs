@@ -135,7 +135,7 @@ pub(super) fn scenario(seed: u64, shape: &Shape, features: Features) -> Scenario
     if features.searches != Searches::None {
         draw.searches(&mut scenario);
         if !is_faultless && draw.chance.happens(0.5) {
-            draw.absent_region(&mut scenario);
+            draw.fault_of_region(&mut scenario);
         }
     }
     scenario

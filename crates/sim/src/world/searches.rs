@@ -111,15 +111,20 @@ impl World {
                         search.requests.push(request);
                         search.wake = Duration::ZERO;
                         search.state.repeat(self.sent(request, &search.ping), self.now);
+                        if !self.serves_clients(&search.region) {
+                            search.state.on_interruption();
+                        }
                     }
                 },
             }
         }
     }
 
-    /// Ends the searches whose clients have lost their broker.
+    /// Notifies the searches whose clients have lost their broker, or messages from it.
     pub(super) fn interrupt_searches(&mut self, region: &RegionId) {
-        self.searches.retain(|_, search| search.region != *region);
+        for search in self.searches.values_mut().filter(|search| search.region == *region) {
+            search.state.on_interruption();
+        }
     }
 
     /// Passes a message on a reply subject to the search that listens there.

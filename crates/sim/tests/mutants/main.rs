@@ -10,6 +10,7 @@ mod halts;
 mod liar;
 mod list;
 mod mutant;
+mod searches;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

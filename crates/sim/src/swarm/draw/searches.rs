@@ -17,6 +17,8 @@ const SEARCHERS: usize = 2;
 const AFTER_FAULTS: Duration = Duration::from_secs(90);
 /// The collective that only some regions have.
 const SECOND_COLLECTIVE: &str = "staging";
+/// The time for which a client that reconnects gets no messages.
+const RECONNECT: Duration = Duration::from_secs(1);
 const AWAY: Duration = Duration::from_secs(3 * 86_400);
 
 impl Draw {
@@ -63,16 +65,17 @@ impl Draw {
     }
 
     /// Adds a fault of a whole region: its links are refused from the start, it stops in order, it
-    /// loses its power, or it is off while another region is rebuilt.
-    pub(super) fn absent_region(&mut self, scenario: &mut Scenario) {
+    /// loses its power, its clients reconnect, or it is off while another region is rebuilt.
+    pub(super) fn fault_of_region(&mut self, scenario: &mut Scenario) {
         let region = Some(vec![self.name()]);
         let lasts = Duration::from_secs(20);
         let at = self.chance.between(FAULTS.0, FAULTS.1 - lasts);
         let step = StepSpec { at: Span(at), lasts: Some(Span(lasts)), ..StepSpec::default() };
-        let steps = match self.chance.below(4) {
+        let steps = match self.chance.below(5) {
             0 => vec![StepSpec { isolate: region, lasts: Some(Span(at)), ..StepSpec::default() }],
             1 => vec![StepSpec { drain: region, ..step }],
             2 => vec![StepSpec { power_off: region, ..step }],
+            3 => vec![StepSpec { slow_client: region, lasts: Some(Span(RECONNECT)), ..step }],
             _ => {
                 let rebuilt = StepSpec {
                     at: Span(at + Duration::from_secs(1)),

@@ -1,0 +1,102 @@
+//! Gateways with planted defects that let a partial search end with exit code 0.
+
+use std::time::Duration;
+
+use antiphon_core::{Action, Config, Event, Gateway, Now, Snapshot};
+use antiphon_sim::{Machine, Make, gateway, run, swarm};
+use antiphon_wire::reach::{Count, ReachAnswer, ReachQuestion};
+
+/// The number of seeds within which each defect must be detected.
+const SEEDS: u64 = 100;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Defect {
+    /// A region that the configuration names is expected only once it has been seen.
+    ExpectsOnlyWhatItSaw,
+    /// A receipt is enough, although answers may still be on the line.
+    CountsNoAnswers,
+    /// A silent region passes for one without the wanted agent.
+    IgnoresAgents,
+}
+
+#[derive(Debug)]
+struct Mutant {
+    defect: Defect,
+    machine: Gateway,
+}
+
+impl Mutant {
+    fn make(defect: Defect, mut config: Config, seed: u64, now: Now) -> Box<dyn Machine> {
+        if defect == Defect::ExpectsOnlyWhatItSaw {
+            config.named_regions.clear();
+        }
+        Box::new(Self { defect, machine: Gateway::new(config, seed, now) })
+    }
+}
+
+impl Machine for Mutant {
+    fn handle(&mut self, event: Event, now: Now) -> Vec<Action> {
+        self.machine.handle(event, now)
+    }
+
+    fn next_deadline(&self) -> Option<Duration> {
+        self.machine.next_deadline()
+    }
+
+    fn snapshot(&self, now: Now) -> Snapshot {
+        self.machine.snapshot(now)
+    }
+
+    fn gateway(&self) -> Option<&Gateway> {
+        Some(&self.machine)
+    }
+
+    fn reach(&self, question: &ReachQuestion, now: Now) -> Option<ReachAnswer> {
+        let mut answer = self.machine.reach(question, now);
+        for report in answer.regions.values_mut() {
+            match (self.defect, &mut report.count) {
+                (Defect::CountsNoAnswers, Some(Count::Taken(shares))) => shares.clear(),
+                (Defect::IgnoresAgents, _) => report.has_agent = false,
+                _ => {}
+            }
+        }
+        Some(answer)
+    }
+}
+
+/// Returns the first wrong verdict in the world of a seed.
+fn wrong_verdict(seed: u64, make: Make) -> Option<String> {
+    let scenario = swarm::scenario_with_searches(seed, &swarm::Shape::default());
+    let violations = run(&scenario.plan("searches", "").unwrap(), seed, make).violations;
+    let wrong = violations.into_iter().find(|violation| violation.invariant == "verdict");
+    wrong.map(|violation| violation.what)
+}
+
+#[track_caller]
+fn assert_is_caught(symptom: &str, make: Make) {
+    let mut found = (1..=SEEDS).filter_map(|seed| Some((seed, wrong_verdict(seed, make)?)));
+    let (seed, what) = found.find(|(_, what)| what.contains(symptom)).expect(symptom);
+    println!("seed {seed}: {what}");
+    assert_eq!(wrong_verdict(seed, gateway), None, "seed {seed} without the defect");
+}
+
+#[test]
+fn named_region_that_is_not_expected_is_caught() {
+    assert_is_caught("was not asked", |config, seed, now| {
+        Mutant::make(Defect::ExpectsOnlyWhatItSaw, config, seed, now)
+    });
+}
+
+#[test]
+fn answers_that_are_not_counted_are_caught() {
+    assert_is_caught("has answered", |config, seed, now| {
+        Mutant::make(Defect::CountsNoAnswers, config, seed, now)
+    });
+}
+
+#[test]
+fn silent_region_that_passes_for_an_agent_is_caught() {
+    assert_is_caught("refuses it", |config, seed, now| {
+        Mutant::make(Defect::IgnoresAgents, config, seed, now)
+    });
+}
