@@ -207,6 +207,9 @@ impl World {
     fn false_success(&self, search: &FinishedSearch) -> Option<String> {
         let watch = self.watch();
         let ping = watch.first_ping(search).filter(|_| search.is_success())?;
+        if self.only_observes(search) {
+            return None;
+        }
         let pings = search.requests.iter().filter_map(|number| watch.request(*number));
         let was_asked = |node: &Identity| pings.clone().any(|ping| ping.heard.contains_key(node));
         let (node, region) = watch.unfound(search, ping).find(|(node, region)| {
@@ -219,6 +222,15 @@ impl World {
         })?;
         let fate = if was_asked(node) { "has answered" } else { "was not asked" };
         Some(format!("{} ends with 0 without {node} in {region}, which {fate}", search.describe()))
+    }
+
+    /// Returns true if the client's region has an observer, and no other gateway ran throughout a
+    /// search. Requests stay in a region that only observes.
+    fn only_observes(&self, search: &FinishedSearch) -> bool {
+        let (observers, others): (Vec<_>, Vec<_>) =
+            self.hosts_of(&search.region).partition(|slot| self.config(*slot).observe.is_some());
+        !observers.is_empty()
+            && !others.iter().any(|slot| self.has_run_since(*slot, search.period.start))
     }
 
     /// Returns true if the gateways of a client can know that a region exists.

@@ -1,4 +1,4 @@
-//! Searches with the client's verdict, while sites on metered lines go off.
+//! Searches with the client's verdict.
 
 use std::time::Duration;
 
@@ -47,4 +47,18 @@ fn metered_site_that_one_gateway_of_the_hub_hears_is_not_away() {
     for search in world.watch().searches() {
         assert!(search.judgement.missing.away.is_empty(), "{search:?}");
     }
+}
+
+#[test]
+fn observer_does_not_hide_that_the_other_gateways_are_dead() {
+    let text = "about = ''\nseeds = [1]\nrun_for = '40s'\n\
+        regions = { eu = { gateways = 1 }, us = { gateways = 1 } }\n\
+        places.observer = { region = 'eu', observe = true }\n\
+        traffic = [{ from = 'eu', search = 'pattern', every = '6s', until = '26s' }]\n\
+        step = [{ at = '21s', kill = ['eu-1'] }]";
+    let plan = Scenario::parse("observer", text).unwrap().plan("observer", text).unwrap();
+    let world = world_at(&plan, 1, gateway, Duration::from_secs(40));
+    let successes: Vec<_> =
+        world.watch().searches().iter().map(FinishedSearch::is_success).collect();
+    assert_eq!(successes, [true, false]);
 }

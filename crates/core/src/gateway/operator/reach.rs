@@ -71,7 +71,7 @@ impl Answering<'_> {
             sequence: question.sequence,
             gateway: gateway.me.gateway.to_string(),
             region: Some(gateway.region().to_string()),
-            is_ready: gateway.is_ready(),
+            is_ready: gateway.is_ready() && self.is_forwarded_here(),
             carried: self.evidence.carried,
             receipt_wait_ms: millis(self.receipt_wait()),
             siblings: self.siblings(),
@@ -82,9 +82,7 @@ impl Answering<'_> {
         views.retain(|view| !never_joined.contains(&view.region));
         if self.is_federated() {
             self.add_federated(&views, &mut answer);
-        } else if gateway.config.export.contains(&question.collective)
-            && gateway.forwards(&question.collective)
-        {
+        } else if self.is_forwarded_here() || gateway.leaves_to_sibling(&question.collective) {
             for view in views.iter().filter(|view| view.gateways > 0 && self.is_meant(view)) {
                 answer.regions.insert(view.region.to_string(), self.report(view));
             }
@@ -105,6 +103,16 @@ impl Answering<'_> {
         let others = known.filter(|region| !answer.regions.contains_key(region.as_str()));
         answer.other_regions = others.map(ToString::to_string).collect();
         answer
+    }
+
+    /// Returns true if this gateway forwards such requests. The client prefers the view of one that does.
+    fn is_forwarded_here(&self) -> bool {
+        let Self { gateway, question, .. } = *self;
+        if self.is_federated() {
+            return !gateway.observes_any();
+        }
+        gateway.config.export.contains(&question.collective)
+            && gateway.forwards(&question.collective)
     }
 
     fn is_federated(&self) -> bool {

@@ -74,6 +74,23 @@ impl Gateway {
         !self.may_deliver() && self.adverts.database().topologies().any(forwards)
     }
 
+    /// Returns true if a sibling is meant to forward a collective, even if it has died. An order to
+    /// observe is newer than the last offer of such a sibling.
+    pub(crate) fn leaves_to_sibling(&self, collective: &Collective) -> bool {
+        let database = self.adverts.database();
+        let forwards = |gateway: &GatewayId| {
+            *gateway != self.me.gateway
+                && database
+                    .topology(gateway)
+                    .is_some_and(|(_, topology)| topology.state.takes_frames())
+                && database
+                    .offer(gateway)
+                    .is_some_and(|offer| offer.collectives.contains(collective))
+        };
+        self.rules.orders.in_force().observes(collective) != Some(true)
+            && database.gateways_of(self.region()).any(forwards)
+    }
+
     /// Returns the collectives that this gateway forwards, those that it observes, and the events
     /// that it wants.
     pub(crate) fn offer(&self) -> Offer {
