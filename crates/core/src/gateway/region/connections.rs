@@ -61,9 +61,11 @@ struct Watched {
     state: State,
     /// When it was last heard through the broker, or when the watch began.
     heard: Duration,
-    /// True if its last beacon showed it in the queue groups; `None` before the first one.
+    /// True if one of its connections may be in the queue groups; `None` before its first beacon.
     joined: Option<bool>,
-    /// The incarnation in that beacon.
+    /// The time until which the broker may hold a dead connection beside one that has not joined yet.
+    earlier_held_until: Option<Duration>,
+    /// The incarnation in its last beacon.
     incarnation: Option<Incarnation>,
     /// True if its link has fallen silent, and its host has not closed it since.
     has_silent_link: bool,
@@ -103,11 +105,7 @@ impl Connections {
 
     pub(crate) fn on_beacon(&mut self, beacon: &crate::Beacon, config: &Config, now: Duration) {
         self.watch(&beacon.gateway, config, now);
-        self.change(&beacon.gateway, |watched| {
-            watched.on_heard(now);
-            watched.joined = Some(beacon.joined);
-            watched.incarnation = Some(beacon.incarnation);
-        });
+        self.change(&beacon.gateway, |watched| watched.on_beacon(beacon, now));
     }
 
     /// Pings a sibling that is late on its link, without waiting for its next beacon.
@@ -233,6 +231,7 @@ impl Watched {
             state: State::Alive,
             heard: now,
             joined: None,
+            earlier_held_until: None,
             incarnation: None,
             has_silent_link: false,
             next_ping: now,
@@ -249,6 +248,23 @@ impl Watched {
 
     fn takes_messages(&self, signs: Signs) -> bool {
         self.joined != Some(false) && !signs.observes
+    }
+
+    fn on_beacon(&mut self, beacon: &crate::Beacon, now: Duration) {
+        let was_member = self.joined == Some(true) && self.may_be_connected();
+        let may_be_another_connection = self.incarnation != Some(beacon.incarnation)
+            || matches!(self.state, State::Lost { .. });
+        if beacon.joined || !was_member {
+            self.earlier_held_until = None;
+        } else if may_be_another_connection {
+            // The beacon shows nothing about the earlier connection. The sibling looks for that itself,
+            // but may die again before it finds it, so it must stay a member whose count is needed.
+            self.earlier_held_until.get_or_insert(now + HELD_MAX);
+        }
+        let may_be_held = self.earlier_held_until.is_some_and(|until| now < until);
+        self.joined = Some(beacon.joined || may_be_held);
+        self.incarnation = Some(beacon.incarnation);
+        self.on_heard(now);
     }
 
     fn on_heard(&mut self, now: Duration) {
