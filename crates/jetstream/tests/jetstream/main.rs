@@ -97,7 +97,9 @@ impl Region {
         self.jetstream.create_stream(config).await.unwrap();
         let store = self.store().await;
         for (key, value) in values {
-            store.put(key, value.to_string().into()).await.unwrap();
+            // In a cluster, our server may learn of the leader's subscription only after the reply.
+            let put = async || store.put(key, value.to_string().into()).await.ok();
+            wait::until(PATIENCE, put).await.expect("the new bucket takes a value");
         }
         store
     }
