@@ -210,6 +210,7 @@ async fn full_server_gets_its_connections_back() {
             monitors(&server).read_closed(count).await;
         }
     });
-    assert_lossless(&mut publisher, &mut client, async { given_back.await.unwrap() }).await;
+    Box::pin(assert_lossless(&mut publisher, &mut client, async { given_back.await.unwrap() }))
+        .await;
     members(&server, |found| found.len() == 1).await;
 }
