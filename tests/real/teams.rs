@@ -139,7 +139,7 @@ async fn a_shut_out_region_is_not_missing(fabric: &Fabric) {
         // On a busy machine, the node of `eu` may miss the timeout.
         assert!(wait::until(PATIENCE, is_whole).await.is_some(), "{line}");
     }
-    let (code, out, _) = at(fabric, "eu-1", "check --no-ping -o short").await;
+    let (code, out, _) = at(fabric, "eu-1", "check --no-ping -o wide").await;
     assert!(code == 0 && out.contains("the policy shuts out regions ap, us"), "{out}");
     let (code, _, messages) = at(fabric, "ap-1", "status --gateway eu-1").await;
     assert_eq!(code, 3, "{messages}");
