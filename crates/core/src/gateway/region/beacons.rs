@@ -311,6 +311,19 @@ impl Gateway {
             }
             self.fabric.stale.ours |= is_new_stranger;
             self.local.joining.wake();
+        } else if is_sibling && beacon.joined && beacon.gateway != self.me.gateway {
+            self.on_unproven_beacon(beacon);
+        }
+    }
+
+    /// Handles a beacon that looks like a replay, as do all those of a sibling with a wrong clock. Such a
+    /// sibling takes answers too, so counts must include it once its link or a ping shows that it runs.
+    fn on_unproven_beacon(&mut self, beacon: Beacon) {
+        let peer = self.peers.get(&beacon.gateway).filter(|peer| peer.works());
+        if peer.is_some_and(|peer| peer.hello().incarnation <= beacon.incarnation) {
+            self.local.connections.on_running_member(&beacon.gateway, self.now.mono);
+        } else if self.local.connections.await_proof(&beacon.gateway, &self.config) {
+            self.actions.push(Action::PingOnBroker { gateway: beacon.gateway });
         }
     }
 

@@ -7,7 +7,10 @@
 //!
 //! No ping is sent while beacons arrive and links work.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use crate::{BrokerPing, BrokerTroubles, Config, GatewayId, Incarnation, gateway::task::Task};
 
@@ -25,6 +28,8 @@ const HELD_MAX: Duration = Duration::from_secs(8 * 60);
 #[derive(Debug, Default)]
 pub(crate) struct Connections {
     watched: BTreeMap<GatewayId, Watched>,
+    /// The siblings that count as members of the queue groups if they answer a ping.
+    unproven: BTreeSet<GatewayId>,
     /// True once the driver has subscribed to pings on the current connection.
     can_ping: bool,
     /// The task that reviews the connections. Depends on beacons, pings, links and adverts.
@@ -108,6 +113,23 @@ impl Connections {
         self.change(&beacon.gateway, |watched| watched.on_beacon(beacon, now));
     }
 
+    /// Notes a sibling that may be in the queue groups. Returns true if a ping has to show that it runs.
+    pub(crate) fn await_proof(&mut self, gateway: &GatewayId, config: &Config) -> bool {
+        if self.can_ping && self.unproven.len() < config.limits.gateways_max {
+            self.unproven.insert(gateway.clone());
+        }
+        self.can_ping && self.unproven.contains(gateway)
+    }
+
+    /// Counts a sibling as a member of the queue groups, unless it is one already.
+    pub(crate) fn on_running_member(&mut self, gateway: &GatewayId, now: Duration) {
+        if !self.watched.get(gateway).is_some_and(Watched::is_member) {
+            self.watched
+                .insert(gateway.clone(), Watched { joined: Some(true), ..Watched::new(now) });
+            self.task.wake();
+        }
+    }
+
     /// Pings a sibling that is late on its link, without waiting for its next beacon.
     pub(crate) fn on_late(&mut self, gateway: &GatewayId, now: Duration) {
         self.change(gateway, Watched::begin_pings);
@@ -170,8 +192,16 @@ impl Connections {
             }
             // A second process with our name has an alarm of its own.
             BrokerPing::Answered(gateway) if gateway == me => self.on_goodbye(me),
-            BrokerPing::Answered(gateway) => self.change(gateway, |watched| watched.on_heard(now)),
-            BrokerPing::NoSubscriber(gateway) => self.change(gateway, Watched::on_no_subscriber),
+            BrokerPing::Answered(gateway) => {
+                if self.unproven.remove(gateway) {
+                    self.on_running_member(gateway, now);
+                }
+                self.change(gateway, |watched| watched.on_heard(now));
+            }
+            BrokerPing::NoSubscriber(gateway) => {
+                self.unproven.remove(gateway);
+                self.change(gateway, Watched::on_no_subscriber);
+            }
             BrokerPing::Handled(gateway) => self.change(gateway, |watched| watched.on_handled(now)),
         }
     }
@@ -246,15 +276,18 @@ impl Watched {
         matches!(self.state, State::Alive | State::Pinged { .. } | State::Lost { .. })
     }
 
+    fn is_member(&self) -> bool {
+        self.joined == Some(true) && self.may_be_connected()
+    }
+
     fn takes_messages(&self, signs: Signs) -> bool {
         self.joined != Some(false) && !signs.observes
     }
 
     fn on_beacon(&mut self, beacon: &crate::Beacon, now: Duration) {
-        let was_member = self.joined == Some(true) && self.may_be_connected();
         let may_be_another_connection = self.incarnation != Some(beacon.incarnation)
             || matches!(self.state, State::Lost { .. });
-        if beacon.joined || !was_member {
+        if beacon.joined || !self.is_member() {
             self.earlier_held_until = None;
         } else if may_be_another_connection {
             // The beacon shows nothing about the earlier connection. The sibling looks for that itself,
