@@ -129,7 +129,8 @@ impl World {
             let known = &mut self.watch_mut().deliveries.known;
             if has_left || !region.observed.is_empty() {
                 known.remove(&key);
-            } else if !region.collectives.is_empty() {
+            } else if region.gateways > 0 && !region.collectives.is_empty() {
+                // After a start without files, the last advert of a site that has left is not a join.
                 known.entry(key).or_insert(now);
             }
         }
