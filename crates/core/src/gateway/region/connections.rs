@@ -115,10 +115,13 @@ impl Connections {
 
     /// Notes a sibling that may be in the queue groups. Returns true if a ping has to show that it runs.
     pub(crate) fn await_proof(&mut self, gateway: &GatewayId, config: &Config) -> bool {
-        if self.can_ping && self.unproven.len() < config.limits.gateways_max {
+        let is_needed = self.can_ping
+            && self.unproven.len() < config.limits.gateways_max
+            && !self.watched.get(gateway).is_some_and(Watched::is_member);
+        if is_needed {
             self.unproven.insert(gateway.clone());
         }
-        self.can_ping && self.unproven.contains(gateway)
+        is_needed
     }
 
     /// Counts a sibling as a member of the queue groups, unless it is one already.
