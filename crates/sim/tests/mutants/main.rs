@@ -145,7 +145,7 @@ fn all() -> Vec<Known> {
         IgnoresItsCredit, 11, "behaviour";
         MissesCredit, 7, "liveness";
         BelievesOrigins, 19, "truthful";
-        BelievesWeights, 2, "behaviour";
+        BelievesWeights, 19, "behaviour";
         BelievesNames, 39, "agreement";
         BelievesDates, 2, "liveness";
         BelievesReports, 19, "truthful";
