@@ -11,6 +11,7 @@ mod core_keys;
 mod files;
 mod identity;
 mod link;
+mod memory;
 mod policy;
 mod proxy;
 mod regions;
@@ -52,9 +53,6 @@ use crate::{
 /// Default time limit for a drain. It is long enough for a slow peer, and short enough that the
 /// whole shutdown ends before Kubernetes (30 s) or systemd (90 s) kills the process.
 pub const DRAIN_GRACE_DEFAULT: Duration = Duration::from_secs(25);
-/// Default limit for messages from the broker that are held in memory, in bytes. Choria's broker
-/// holds only 64 MB for a connection, so the gateway has to absorb the peak of an inventory.
-pub const INTAKE_BYTES_DEFAULT: u64 = 256 << 20;
 /// Default folder of the admin sockets.
 pub const ADMIN_FOLDER_DEFAULT: &str = "/run/antiphon";
 /// Shortest interval between two reads of the brokers' subscription lists.

@@ -1,11 +1,13 @@
 //! Keeps a process working while its log or its disks do not respond.
 //!
 //! A blocked system call cannot be cancelled. So such calls run on threads that no message waits
-//! for, and the process reports those that take too long.
+//! for, and the process reports those that take too long. [`memory`] reads the limit that the
+//! process must stay within.
 
 pub mod disk;
 mod last_read;
 pub mod log;
+pub mod memory;
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},

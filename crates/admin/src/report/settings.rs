@@ -2,10 +2,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    num::NonZeroU64,
     time::Duration,
 };
 
-use antiphon_core::{Config, CopiedBuckets, GatewayId, NodeEventsConfig, Reach, RegionId};
+use antiphon_core::{
+    Config, CopiedBuckets, GatewayId, NodeEventsConfig, Priority, Reach, RegionId,
+};
 use serde::{Deserialize, Serialize};
 
 use super::Setup;
@@ -76,6 +79,9 @@ pub struct Settings {
     pub buckets: CopiedBuckets,
     /// Limit for the data that waits for one region, in bytes.
     pub queue_bytes_max: u64,
+    /// Limit for the requests and answers that all regions together may queue beyond that, in bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub queue_spare_bytes: Option<NonZeroU64>,
     /// Limit for the data that one session retains until it is acknowledged, in bytes.
     pub retention_bytes_max: u64,
     /// Limit for messages that are published without a confirmation.
@@ -89,6 +95,17 @@ pub struct Settings {
     /// `[check] accept`: the codes of the checks whose warnings the operator accepts.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub accepted_warnings: BTreeSet<String>,
+}
+
+impl Settings {
+    /// Returns the most bytes of this priority that may wait for one region.
+    #[must_use]
+    pub fn queue_limit(&self, priority: Priority) -> u64 {
+        let spare = self.queue_spare_bytes.filter(|_| priority == Priority::Message);
+        priority
+            .queue_bytes_max(self.queue_bytes_max)
+            .saturating_add(spare.map_or(0, NonZeroU64::get))
+    }
 }
 
 impl From<Config> for Settings {
@@ -110,6 +127,7 @@ impl From<Config> for Settings {
             events: Some(config.events),
             buckets: config.buckets,
             queue_bytes_max: config.limits.queue_bytes_max,
+            queue_spare_bytes: NonZeroU64::new(config.limits.queue_spare_bytes),
             retention_bytes_max: config.limits.retention_bytes_max,
             publish_messages_max: config.limits.publish_messages_max,
             hops_max: config.limits.hops,

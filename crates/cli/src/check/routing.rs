@@ -232,7 +232,7 @@ fn queues(evidence: &Evidence) -> Outcome {
         .reports()
         .flat_map(|report| report.core.queues.iter().map(move |queue| (report, queue)));
     let findings = queues.clone().filter_map(|(report, queue)| {
-        let bound = queue.priority.queue_bytes_max(report.daemon.settings.queue_bytes_max);
+        let bound = report.daemon.settings.queue_limit(queue.priority);
         let share = percent(queue.bytes, bound).filter(|share| *share >= QUEUE_WARNING)?;
         let (us, them, bytes) = (&report.core.gateway, &queue.region, human::bytes(queue.bytes));
         let what = queue.priority.label();

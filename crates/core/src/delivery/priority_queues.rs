@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::{
-    GatewayId, Lag, Priority, RegionId,
+    GatewayId, Lag, Limits, Priority, RegionId,
     delivery::{
         queue::{Discarded, Lane, Queues},
         queued::Queued,
@@ -23,18 +23,22 @@ pub(crate) struct PriorityQueues {
 }
 
 impl PriorityQueues {
-    pub(crate) fn new(queue_bytes: u64) -> Self {
-        let queues = |priority: Priority| Queues::new(priority.queue_bytes_max(queue_bytes));
+    pub(crate) fn new(limits: &Limits) -> Self {
+        let queues =
+            |priority: Priority| Queues::new(priority.queue_bytes_max(limits.queue_bytes_max));
+        let mut messages = queues(Priority::Message);
+        messages.set_spare(limits.queue_spare_bytes);
         Self {
-            messages: queues(Priority::Message),
+            messages,
             events: queues(Priority::Event),
             registrations: queues(Priority::Registration),
         }
     }
 
-    pub(crate) fn set_limit(&mut self, queue_bytes: u64) {
+    pub(crate) fn set_limits(&mut self, limits: &Limits) {
+        self.messages.set_spare(limits.queue_spare_bytes);
         for priority in Priority::ALL {
-            self.of_mut(priority).set_limit(priority.queue_bytes_max(queue_bytes));
+            self.of_mut(priority).set_limit(priority.queue_bytes_max(limits.queue_bytes_max));
         }
     }
 

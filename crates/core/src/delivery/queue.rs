@@ -1,8 +1,9 @@
 //! Queues of frames to be sent. There is a lane for each next hop and destination region, in which
 //! requests take turns ([`super::turns`]).
 //!
-//! The bytes are limited for each destination region, so a slow region delays no other region. A
-//! large backlog is compressed, and counts with its compressed size. If a queue is full all the
+//! The bytes are limited for each destination region, so a slow region delays no other region. Beyond
+//! that, all regions share some *spare* memory. Only when that runs short is a backlog compressed, because
+//! its link compresses it again. It then counts with its compressed size. If a queue is full all the
 //! same, the request with the longest backlog loses its latest frames.
 //!
 //! A broker disconnects a gateway that reads too slowly, so reading comes first: see [`Lag`].
@@ -38,8 +39,8 @@ pub(crate) type Discarded = Vec<(Queued, DropReason)>;
 
 /// All frames that wait to be sent.
 ///
-/// Limit: `bytes_max` for each destination region. Empty lanes stay until the next sweep, so that
-/// frames which pass one by one do not create a lane each time.
+/// Limit: `bytes_max` for each destination region, and `spare_bytes` more for all. Empty lanes stay until
+/// the next sweep, so that frames which pass one by one do not create a lane each time.
 #[derive(Debug)]
 pub(crate) struct Queues {
     lanes: BTreeMap<Lane, Lanes>,
@@ -48,6 +49,7 @@ pub(crate) struct Queues {
     /// The sum of [`Queued::size`] for each destination region.
     sizes: BTreeMap<RegionId, u64>,
     bytes_max: u64,
+    spare_bytes: u64,
     next_sweep: Option<Duration>,
     /// The time of the last search for room because a region had none.
     looked: Option<Duration>,
@@ -72,6 +74,7 @@ impl Queues {
             len: 0,
             sizes: BTreeMap::new(),
             bytes_max,
+            spare_bytes: 0,
             next_sweep: None,
             looked: None,
             compressor: Compressor::default(),
@@ -84,6 +87,10 @@ impl Queues {
         self.bytes_max = bytes_max;
     }
 
+    pub(crate) fn set_spare(&mut self, spare_bytes: u64) {
+        self.spare_bytes = spare_bytes;
+    }
+
     pub(crate) fn set_lag(&mut self, lag: Lag) {
         self.lag = lag;
     }
@@ -91,7 +98,9 @@ impl Queues {
     /// Returns true if backlogs should leave slowly for now. Sending a frame takes more time than
     /// storing it, and a gateway that is behind needs that time to read its broker.
     pub(crate) fn prefers_storing(&self) -> bool {
-        self.lag != Lag::None && self.sizes().all(|(_, size)| size < self.bytes_max / 4 * 3)
+        self.lag != Lag::None
+            && self.spare_bytes == 0
+            && self.sizes().all(|(_, size)| size < self.bytes_max / 4 * 3)
     }
 
     /// Adds a frame, and returns the frames that have to be dropped to stay within the limit. The
@@ -103,7 +112,9 @@ impl Queues {
             Lag::Behind => self.backlog_bytes_min(),
             Lag::None | Lag::Overloaded => self.bytes_max / 2,
         };
-        if self.size(&region) + queued.size() > plain_bytes_max {
+        let plain_bytes = self.size(&region) + queued.size();
+        let spare_bytes = if plain_bytes > plain_bytes_max { self.spare_for(&region) } else { 0 };
+        if plain_bytes > plain_bytes_max + spare_bytes {
             // A frame that is routed again may be compressed already. Dropping it would save no time.
             let lacks_time = self.lag == Lag::Overloaded && queued.is_compressible();
             if lacks_time && self.extends_long_backlog_of_replies(&lane, &queued) {
@@ -116,7 +127,7 @@ impl Queues {
         }
         let size = self.sizes.entry(region.clone()).or_default();
         *size += queued.size();
-        let full = (*size > self.bytes_max).then(|| region.clone());
+        let full = (size.saturating_sub(spare_bytes) > self.bytes_max).then(|| region.clone());
         let lanes = self.lanes.entry(lane).or_default();
         lanes.by_region.entry(region).or_default().push(queued);
         lanes.len += 1;
@@ -164,7 +175,10 @@ impl Queues {
             return;
         }
         self.expire(now, discarded);
-        let backlogs = self.sizes().filter(|(_, size)| *size > self.backlog_bytes_min());
+        let backlogs = self.sizes().filter(|(region, size)| {
+            let beyond = size.saturating_sub(self.backlog_bytes_min());
+            beyond > 0 && beyond > self.spare_for(region)
+        });
         let backlogs: Vec<_> = backlogs.map(|(region, _)| region.clone()).collect();
         for region in &backlogs {
             let has_waited = |queued: &Queued| queued.since + COMPRESS_AFTER <= now;
@@ -220,6 +234,13 @@ impl Queues {
         oldest.map_or(Duration::ZERO, |since| now.saturating_sub(since))
     }
 
+    /// Returns the spare bytes that other regions do not use.
+    fn spare_for(&self, region: &RegionId) -> u64 {
+        let others = self.sizes().filter(|(other, _)| *other != region);
+        let used = others.map(|(_, size)| size.saturating_sub(self.bytes_max)).sum();
+        self.spare_bytes.saturating_sub(used)
+    }
+
     /// Returns the size from which a region's queue is worth compressing, if its frames have to wait.
     fn backlog_bytes_min(&self) -> u64 {
         self.bytes_max / 16
@@ -248,7 +269,8 @@ impl Queues {
             self.expire(now, &mut discarded);
             self.compress(region, self.bytes_max, |_| true);
         }
-        while self.size(region) > self.bytes_max
+        let spare_bytes = self.spare_for(region);
+        while self.size(region).saturating_sub(spare_bytes) > self.bytes_max
             && let Some(queued) = self.pop_last(region)
         {
             discarded.push((queued, DropReason::QueueFull));

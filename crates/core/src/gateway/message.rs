@@ -148,7 +148,7 @@ impl Traffic {
             request_batches: RequestBatches::new(),
             fallbacks: Fallbacks::new(config),
             reply_batches: ReplyBatches::new(),
-            queues: PriorityQueues::new(limits.queue_bytes_max),
+            queues: PriorityQueues::new(limits),
             former_trips: FormerTrips::default(),
             events: NodeEvents::default(),
             unverified: UnverifiedFrames::default(),

@@ -31,7 +31,7 @@ impl Gateway {
         self.reconfigure_dialing();
         self.reconfigure_membership(&before);
         self.reconfigure_spokes(&before.spokes);
-        self.traffic.queues.set_limit(self.config.limits.queue_bytes_max);
+        self.traffic.queues.set_limits(&self.config.limits);
         self.traffic.fallbacks.set_limit(self.config.limits.queue_bytes_max);
         self.adverts.recheck_agreement();
         if self.config.periods != before.periods {

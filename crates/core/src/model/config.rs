@@ -273,6 +273,10 @@ pub struct Limits {
     /// Limit on what is queued for one destination region, in bytes of frame weight. A compressed
     /// frame counts with its compressed size.
     pub queue_bytes_max: u64,
+    /// Limit on the requests and replies that all regions together may queue beyond `queue_bytes_max`, in
+    /// bytes. While it lasts, backlogs need no compression.
+    #[serde(default)]
+    pub queue_spare_bytes: u64,
     /// Limit on what one session keeps until it is acknowledged, in bytes of frame weight.
     pub retention_bytes_max: u64,
     /// Limit on what a peer may have sent that this gateway has not processed, in bytes of frame
@@ -376,6 +380,7 @@ impl Default for Limits {
             hops: 8,
             frame_bytes_max: 8 * MIB,
             queue_bytes_max: 64 * MIB,
+            queue_spare_bytes: 0,
             retention_bytes_max: 32 * MIB,
             window_bytes: 16 * MIB,
             publish_bytes_max: 16 * MIB,

@@ -146,7 +146,11 @@ fn events(table: &Table<'_>, core: &mut Core) {
 fn limits(table: &Table<'_>, limits: &mut Limits) {
     table.get("hops").positive().assign(&mut limits.hops);
     table.bytes("frame_bytes").positive().assign(&mut limits.frame_bytes_max);
-    table.bytes("queue_bytes").positive().assign(&mut limits.queue_bytes_max);
+    if let Some(bytes) = table.bytes("queue_bytes").positive().optional() {
+        limits.queue_bytes_max = bytes;
+        // A limit that the operator has set is never exceeded.
+        limits.queue_spare_bytes = 0;
+    }
     table.bytes("retention_bytes").positive().assign(&mut limits.retention_bytes_max);
     table.bytes("window_bytes").positive().assign(&mut limits.window_bytes);
     table.get("gateways").positive().assign(&mut limits.gateways_max);

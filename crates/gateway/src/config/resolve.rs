@@ -10,12 +10,13 @@ use serde::Deserialize;
 
 use super::{
     AUDIT_BYTES_DEFAULT, AUDIT_KEEP_DEFAULT, AuditFile, Broker, Config, DRAIN_GRACE_DEFAULT,
-    INTAKE_BYTES_DEFAULT, LOG_FILTER_DEFAULT, Log, Teams,
+    LOG_FILTER_DEFAULT, Log, Teams,
     admin::admin,
     core_keys,
     files::Files,
     identity::identity,
     link::{address, link},
+    memory::MemoryDefaults,
     policy, regions, setup,
     vouch::vouch,
 };
@@ -70,7 +71,8 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     let drain_grace = root.section("drain").duration("grace").or(DRAIN_GRACE_DEFAULT);
     let accepted_warnings = root.section("check").texts("accept").try_each(check_code).or_default();
     let intake_bytes = root.section("limits").bytes("intake_bytes").positive();
-    let intake_bytes = intake_bytes.or(INTAKE_BYTES_DEFAULT);
+    let memory = MemoryDefaults::of(antiphon_host::memory::bytes_max());
+    let intake_bytes = intake_bytes.or(memory.intake_bytes);
     let is_named = identity.fabric.is_some() && identity.region.is_some() && gateway.is_some();
     // An invalid name has been reported. The other keys are still checked, with a name in its place.
     let mut core = antiphon_core::Config::new(
@@ -80,6 +82,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
         Incarnation(0),
     );
     core.hints.monitors = !broker.monitors.is_empty();
+    core.limits.queue_spare_bytes = memory.spare_bytes;
     core_keys::read(&root, teams, &mut core);
     let list_file = regions::read(&root, &identity.naming.uris, &mut core);
     let replace = super::buckets::read(&root.section("buckets"), &mut core);

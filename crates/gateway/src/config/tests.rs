@@ -544,6 +544,7 @@ fn sizes_take_units() {
                  [events]\nbytes_per_second = '64kib'\n[audit]\nfile = 'a'\nbytes_max = '1TiB'\n";
     let config = check_text(&authority, &format!("{SMALLEST}{sizes}")).unwrap();
     assert_eq!((config.limits.queue_bytes_max, config.limits.retention_bytes_max), (128 << 20, 5));
+    assert_eq!(config.limits.queue_spare_bytes, 0, "an explicit limit holds");
     assert_eq!((config.intake_bytes, config.events.bytes_per_second), (2_000_000_000, 64 << 10));
     assert_eq!(config.audit.unwrap().bytes_max, 1 << 40);
     for (size, expected) in [

@@ -182,3 +182,25 @@ fn frame_without_a_route_waits_no_longer_than_its_hold() {
     assert!(queues.is_empty());
     assert_eq!(queues.next_deadline(), None);
 }
+
+#[test]
+fn backlog_is_not_compressed_while_spare_memory_lasts() {
+    let mut queues = Queues::new(BYTES_MAX);
+    queues.set_spare(3 * BYTES_MAX);
+    let reply = || queued("a", 1, vec![0; LARGE].into());
+    (0..10).for_each(|_| assert_eq!(push(&mut queues, over("p"), reply(), 0), []));
+    queues.sweep(COMPRESS_AFTER, &mut Vec::new());
+    assert_eq!(queues.size(&"a".parse().unwrap()), 10 * reply().weight);
+
+    (0..100).for_each(|_| assert_eq!(push(&mut queues, over("p"), reply(), 1), []));
+    assert!(queues.size(&"a".parse().unwrap()) <= 4 * BYTES_MAX);
+}
+
+#[test]
+fn region_keeps_its_own_room_when_another_has_taken_the_spare_memory() {
+    let mut queues = Queues::new(BYTES_MAX);
+    queues.set_spare(BYTES_MAX + 20_000);
+    let mut fitting =
+        |to| (0..20).filter(|_| push(&mut queues, over("p"), large(to, 1), 0).is_empty()).count();
+    assert_eq!([fitting("a"), fitting("b")], [7, 3]);
+}

@@ -26,5 +26,9 @@ pub(super) fn show(page: &mut Page, report: &Report) {
     let help = "Log lines that standard error did not accept";
     page.total("log_lines_lost", help, report.daemon.host.log_lines_lost);
     let help = "Limit for the bytes that wait for one region";
-    page.single("queue_limit_bytes", help, settings.queue_bytes_max as f64);
+    page.single(
+        "queue_limit_bytes",
+        help,
+        settings.queue_limit(antiphon_core::Priority::Message) as f64,
+    );
 }

@@ -1,8 +1,9 @@
 //! The resources of the process, and their limits.
 
-use std::{fs, path::Path};
+use std::fs;
 
 use antiphon_admin::ProcessFacts;
+use antiphon_host::memory;
 use rustix::process::{Resource, getrlimit};
 
 /// Reads the current values from `/proc` and the control group. Values that cannot be read are
@@ -13,48 +14,9 @@ pub(crate) fn process() -> ProcessFacts {
         // The folder itself was open while it was read, so it does not count.
         open_files: open.saturating_sub(1),
         open_files_max: getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX),
-        memory_bytes: kibibytes("/proc/self/status", "VmRSS:"),
-        memory_bytes_max: memory_max(),
+        memory_bytes: memory::resident_bytes(),
+        memory_bytes_max: memory::bytes_max(),
     }
-}
-
-fn memory_max() -> u64 {
-    let machine = kibibytes("/proc/meminfo", "MemTotal:");
-    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    match group_limit(Path::new("/sys/fs/cgroup"), &groups) {
-        Some(limit) if machine > 0 => limit.min(machine),
-        Some(limit) => limit,
-        None => machine,
-    }
-}
-
-/// Returns the memory limit of our control group, if it has one: `memory.max` of cgroup v2, or
-/// `memory.limit_in_bytes` of v1. `groups` is the content of `/proc/self/cgroup` (cgroups(7));
-/// `root` is where the groups are mounted. A container may see its group's name on the host there,
-/// although the group is mounted as the root.
-fn group_limit(root: &Path, groups: &str) -> Option<u64> {
-    let limits = groups.lines().filter_map(|line| {
-        let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
-        let (top, file) = match controllers {
-            "" => (root.to_owned(), "memory.max"),
-            _ if controllers.split(',').any(|controller| controller == "memory") => {
-                (root.join("memory"), "memory.limit_in_bytes")
-            }
-            _ => return None,
-        };
-        let own = top.join(group.trim_start_matches('/'));
-        let read = |folder: &Path| fs::read_to_string(folder.join(file)).ok()?.trim().parse().ok();
-        read(&own).or_else(|| read(&top))
-    });
-    limits.min()
-}
-
-/// Returns the number in a line `KEY: N kB` of a file, in bytes.
-fn kibibytes(file: &str, key: &str) -> u64 {
-    let text = fs::read_to_string(file).unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix(key));
-    let number = line.and_then(|rest| rest.split_whitespace().next());
-    number.and_then(|number| number.parse::<u64>().ok()).unwrap_or(0).saturating_mul(1024)
 }
 
 #[cfg(test)]
@@ -67,25 +29,5 @@ mod tests {
         assert!(facts.open_files >= 3 && facts.open_files <= facts.open_files_max, "{facts:?}");
         assert!(facts.memory_bytes > 1 << 20, "{facts:?}");
         assert!(facts.memory_bytes <= facts.memory_bytes_max, "{facts:?}");
-    }
-
-    #[test]
-    fn the_limit_is_that_of_the_control_group_in_either_version() {
-        let root = tempfile::tempdir().unwrap();
-        let write = |file: &str, text: &str| {
-            let file = root.path().join(file);
-            fs::create_dir_all(file.parent().unwrap()).unwrap();
-            fs::write(file, text).unwrap();
-        };
-        let limit = |groups: &str| group_limit(root.path(), groups);
-        assert_eq!(limit("4:memory:/pod\n0::/\n"), None);
-        write("memory/memory.limit_in_bytes", "1073741824\n");
-        assert_eq!(limit("5:devices:/pod\n4:cpu,memory:/kubepods/pod\n0::/\n"), Some(1 << 30));
-        write("memory/pod/memory.limit_in_bytes", "4096\n");
-        assert_eq!(limit("4:memory:/pod\n"), Some(4096));
-        write("unit/memory.max", "max\n");
-        assert_eq!(limit("0::/unit\n"), None);
-        write("unit/memory.max", "2048\n");
-        assert_eq!(limit("0::/unit\n"), Some(2048));
     }
 }
