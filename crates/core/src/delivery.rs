@@ -15,4 +15,5 @@ pub(crate) mod reply_batches;
 pub(crate) mod request_batches;
 pub(crate) mod send_window;
 pub(crate) mod session;
+pub(crate) mod streaks;
 pub(crate) mod turns;

@@ -34,6 +34,8 @@ pub(crate) struct Incoming {
     /// The latest payload that was copied. A client that asks many nodes publishes the same bytes for
     /// each, and all these messages share one copy.
     copied: Bytes,
+    /// The subject of that payload.
+    copied_subject: String,
 }
 
 impl Incoming {
@@ -46,12 +48,21 @@ impl Incoming {
         if let Some(ServerOp::Message(message)) = &mut op
             && message.payload.len() < SHARED_BYTES_MIN.max(self.block_bytes / SHARE_MAX)
         {
-            if message.payload != self.copied {
-                self.copied = Bytes::copy_from_slice(&message.payload);
-            }
-            message.payload = self.copied.clone();
+            message.payload = self.copy(&message.subject, &message.payload);
         }
         Ok(op)
+    }
+
+    fn copy(&mut self, subject: &str, payload: &[u8]) -> Bytes {
+        // Replies have one subject, and all differ. A gateway edits them in place unless they are shared.
+        if subject == self.copied_subject {
+            return Bytes::copy_from_slice(payload);
+        }
+        subject.clone_into(&mut self.copied_subject);
+        if payload != self.copied {
+            self.copied = Bytes::copy_from_slice(payload);
+        }
+        self.copied.clone()
     }
 
     /// Puts back operations that were read early. They are returned next.
@@ -113,6 +124,13 @@ mod tests {
         let payloads: Vec<_> = messages.iter().map(|message| &*message.payload).collect();
         assert_eq!(payloads, [b"x", b"x", b"y"]);
         assert_eq!(payloads[0].as_ptr(), payloads[1].as_ptr());
+    }
+
+    #[test]
+    fn further_payloads_on_one_subject_are_not_shared() {
+        let mut incoming = Incoming::default();
+        let messages = read(&mut incoming, b"MSG a 1 1\r\nx\r\nMSG a 1 1\r\ny\r\n");
+        assert!(messages[1].payload.is_unique());
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! Replies to one request, collected so that they cross a link in one frame.
 //!
 //! Thousands of nodes answer a broadcast, and all of them return the same request id and return
-//! address. This module collects replies while more messages are waiting behind them, or during a
-//! [burst](super::burst). So a reply to an idle gateway is never delayed. A batch is also limited in
-//! time, in replies and in bytes.
+//! address. This module collects replies while more messages are waiting behind them, during a
+//! [burst](super::burst), or in a [streak](super::streaks). So a single reply to an idle gateway is never
+//! delayed. A batch is also limited in time, in replies and in bytes.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -25,7 +25,7 @@ const EACH: u64 = 4;
 
 /// The open batches. `R` is the data read from the first reply, which is valid for all replies.
 ///
-/// Limits: [`OPEN_MAX`] batches of [`BYTES_MAX`] bytes and one reply, for [`WINDOW`].
+/// Limits: [`OPEN_MAX`] batches of [`BYTES_MAX`] bytes and one reply, for [`WINDOW`] or their wait.
 #[derive(Debug)]
 pub(crate) struct ReplyBatches<R> {
     /// The batches, ordered by their latest reply. Each has its own return address. They are boxed,
@@ -42,6 +42,8 @@ pub(crate) struct ReplyBatch<R> {
     pub(crate) since: Duration,
     /// The payloads to publish, in the order of their arrival.
     pub(crate) payloads: Vec<Bytes>,
+    /// The time for which it stays open even if the gateway is idle.
+    pub(crate) wait: Option<Duration>,
     address: Federation,
     bytes: u64,
 }
@@ -79,15 +81,16 @@ impl<R> ReplyBatches<R> {
         displaced
     }
 
-    /// Closes a batch that has been open for [`WINDOW`].
+    /// Closes a batch that has been open for long enough.
     pub(crate) fn close_due(&mut self, now: Duration) -> Option<Box<ReplyBatch<R>>> {
-        let at = self.open.iter().position(|batch| batch.since + WINDOW <= now)?;
+        let at = self.open.iter().position(|batch| batch.due() <= now)?;
         self.open.remove(at)
     }
 
-    /// Closes any batch.
+    /// Closes any batch that does not wait.
     pub(crate) fn close_next(&mut self) -> Option<Box<ReplyBatch<R>>> {
-        self.open.pop_front()
+        let at = self.open.iter().position(|batch| batch.wait.is_none())?;
+        self.open.remove(at)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -95,14 +98,14 @@ impl<R> ReplyBatches<R> {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        self.open.iter().map(|batch| batch.since + WINDOW).min()
+        self.open.iter().map(|batch| batch.due()).min()
     }
 }
 
 impl<R: Clone> ReplyBatch<R> {
     pub(crate) fn new(address: &Federation, read: R, now: Duration) -> Box<Self> {
         let address = address.clone();
-        Box::new(Self { read, since: now, payloads: Vec::new(), address, bytes: 0 })
+        Box::new(Self { read, since: now, payloads: Vec::new(), wait: None, address, bytes: 0 })
     }
 
     /// Adds a reply. If the frame has no room for it, returns a batch with the earlier replies.
@@ -119,6 +122,7 @@ impl<R: Clone> ReplyBatch<R> {
                 read: self.read.clone(),
                 since: std::mem::replace(&mut self.since, now),
                 payloads: std::mem::take(&mut self.payloads),
+                wait: self.wait,
                 address: self.address.clone(),
                 bytes: std::mem::take(&mut self.bytes),
             })
@@ -133,6 +137,14 @@ impl<R> ReplyBatch<R> {
     /// Returns true if no reply can be added.
     pub(crate) fn is_full(&self, room: BatchLimits) -> bool {
         self.payloads.len() >= room.replies || self.bytes >= room.bytes
+    }
+
+    pub(crate) fn request(&self) -> &str {
+        &self.address.request
+    }
+
+    fn due(&self) -> Duration {
+        self.since + self.wait.unwrap_or(WINDOW)
     }
 
     fn is_for(&self, address: &Federation) -> bool {

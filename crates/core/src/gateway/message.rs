@@ -100,7 +100,7 @@ use crate::{
     delivery::{
         account::Account, burst::Burst, observations::Observations,
         priority_queues::PriorityQueues, reply_batches::ReplyBatches,
-        request_batches::RequestBatches,
+        request_batches::RequestBatches, streaks::Streaks,
     },
 };
 
@@ -110,6 +110,7 @@ pub(crate) struct Traffic {
     me: Creator,
     pub(crate) parsed_requests: ParsedRequests,
     pub(crate) burst: Burst,
+    pub(crate) streaks: Streaks,
     /// Directed requests whose copies are being gathered.
     pub(crate) request_batches: RequestBatches<FirstCopy>,
     /// Requests that hints kept from some regions, until the others have reported.
@@ -145,6 +146,7 @@ impl Traffic {
             me,
             parsed_requests: ParsedRequests::default(),
             burst: Burst::default(),
+            streaks: Streaks::default(),
             request_batches: RequestBatches::new(),
             fallbacks: Fallbacks::new(config),
             reply_batches: ReplyBatches::new(),

@@ -198,6 +198,7 @@ impl Bench {
     /// so all messages would otherwise count as one burst.
     fn publish(&mut self, subject: &str, payload: Bytes) -> Vec<Action> {
         self.gateway.traffic.burst = crate::delivery::burst::Burst::default();
+        self.gateway.traffic.streaks = crate::delivery::streaks::Streaks::default();
         self.publish_at_once(subject, payload)
     }
 

@@ -71,6 +71,7 @@ impl Gateway {
                 self.now,
             );
         }
+        batch.wait = self.traffic.streaks.on_reply(batch.request(), self.now.mono);
         let room = BatchLimits::for_several(self.config.limits.frame_bytes_max);
         let before = batch.add(transport.without_federation(), room, self.now.mono);
         let last =
@@ -96,7 +97,7 @@ impl Gateway {
         Ok(destination.map(|destination| ReplyBatch::new(echoed, destination, self.now.mono)))
     }
 
-    /// Sends all collected replies.
+    /// Sends the collected replies, except those that wait for further ones.
     pub(crate) fn send_reply_batches(&mut self) {
         while let Some(batch) = self.traffic.reply_batches.close_next() {
             self.send_replies(*batch);
@@ -106,6 +107,9 @@ impl Gateway {
     /// Sends the replies that have been collected for long enough.
     pub(crate) fn send_due_reply_batches(&mut self) {
         while let Some(batch) = self.traffic.reply_batches.close_due(self.now.mono) {
+            if batch.payloads.len() == 1 {
+                self.traffic.streaks.end(batch.request());
+            }
             self.send_replies(*batch);
         }
     }

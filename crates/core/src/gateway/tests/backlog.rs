@@ -127,3 +127,15 @@ fn time_for_a_receipt_begins_with_the_acknowledgement() {
     bench.wait(2);
     assert_eq!(bench.created().in_doubt, 1);
 }
+
+#[test]
+fn later_answers_to_a_request_share_a_frame_and_a_single_one_passes() {
+    let mut bench = Bench::new();
+    for _ in 0..25 {
+        bench.publish_at_once(REPLY_SUBJECT, answer("fleet", 500));
+    }
+    bench.publish_at_once(REPLY_SUBJECT, answer("ping", 500));
+    assert_eq!(requests(&bench.sent[15..]), ["fleet", "ping"]);
+    bench.wait(1);
+    assert_eq!(Vec::from_iter(bench.sent[17..].iter().map(Frame::units)), [9]);
+}
