@@ -69,6 +69,7 @@ impl Work {
             Self::RoundTrips(trips),
             Self::Burst(5_000 / scale),
             Self::Burst(20_000 / scale),
+            Self::Paced(5_000 / scale, Duration::from_secs(2) / scale as u32),
             Self::Paced(50_000 / scale, Duration::from_secs(2) / scale as u32),
             Self::Directed(50_000 / scale),
         ];

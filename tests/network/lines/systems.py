@@ -33,7 +33,7 @@ def certify(folder: Path, regions: list[str]) -> None:
         extensions = [
             "basicConstraints=critical,CA:FALSE",
             "extendedKeyUsage=serverAuth,clientAuth",
-            f"subjectAltName=URI:antiphon://acme/{region}/{region}-1,IP:{ADDRESSES[region]}",
+            f"subjectAltName=URI:antiphon://acme/{region}/{region}-1,IP:{ADDRESSES[region]},IP:{BROKER[0]}",
         ]
         issue(region, "-CA", "ca.pem", "-CAkey", "ca-key.pem", *(f"-addext={text}" for text in extensions))
 
@@ -47,7 +47,10 @@ def broker_config(system: System, region: str, regions: list[str], max_pending: 
     tls = f"tls {{ {files}, verify: true, timeout: 10 }}"
     listener = f"{tls}, authorization {{ timeout: 10 }}"
     match system:
-        case System.ANTIPHON | System.FLAT:
+        case System.ANTIPHON:
+            # Gateways use TLS. Clients and nodes do not, in any system, so that they leave the processors free.
+            return f"{own}{tls}\nallow_non_tls: true\n"
+        case System.FLAT:
             return own
         case System.GATEWAYS:
             others = ", ".join(f'{{ name: {other}, url: "nats://{ADDRESSES[other]}:7222" }}' for other in regions)
@@ -63,10 +66,12 @@ def broker_config(system: System, region: str, regions: list[str], max_pending: 
 def gateway_config(region: str, regions: list[str]) -> str:
     """Returns the configuration of a region's Antiphon gateway."""
     seeds = ", ".join(f'"{ADDRESSES[other]}:7440"' for other in regions if other != region)
+    tls = f'{{ certificate = "{region}.pem", key = "{region}-key.pem", ca = "ca.pem" }}'
     return f"""fabric = "acme"
 region = "{region}"
 [broker]
-servers = ["nats://{BROKER[0]}:{BROKER[1]}"]
+servers = ["tls://{BROKER[0]}:{BROKER[1]}"]
+tls = {tls}
 [export]
 collectives = ["mcollective"]
 [transit]
@@ -77,5 +82,5 @@ listen = "unix:{region}.sock"
 listen = "0.0.0.0:7440"
 advertise = "{ADDRESSES[region]}:7440"
 seeds = [{seeds}]
-tls = {{ certificate = "{region}.pem", key = "{region}-key.pem", ca = "ca.pem" }}
+tls = {tls}
 """
