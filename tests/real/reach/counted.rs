@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antiphon_lab::{Relayed, relay::Direction};
+use antiphon_lab::{Relayed, relay::Direction, wait};
 use antiphon_tests::{Fabric, Peer, pong};
 use bytes::Bytes;
 use tokio::time::Instant;
@@ -148,4 +148,34 @@ async fn nodes_that_answer_without_end_or_with_garbage_cause_no_doubt() {
     .await;
 
     assert!(nodes.0.message(Instant::now()).await.is_none(), "the discovery was repeated");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn search_fails_while_the_broker_holds_a_lost_reader() {
+    let fabric = Fabric::up(|options| {
+        options.regions = 2;
+        options.gateways = 1;
+        options.relayed = Relayed::LinksAndBrokers;
+    })
+    .await;
+    let user = User::of(&fabric);
+    user.until_good().await;
+    let mut nodes = Nodes::connect(&fabric).await;
+    // The gateway opens its readers after the first search, and uses them for the second.
+    for _ in 0..2 {
+        assert_finds_all(&user, nodes.keep_answering()).await;
+    }
+
+    // Like a dead connection, this subscriber swallows the pings for a reader.
+    let mut held = Peer::connect(&fabric.lab, "us").await;
+    held.subscribe("antiphon.ping.*.us.*.reader.1").await;
+    for relay in fabric.lab.broker_relays("us") {
+        relay.reset();
+    }
+    let fails = async || user.run("find").await.fails_with("lost gateway").then_some(());
+    assert!(wait::until(PATIENCE, fails).await.is_some(), "{:?}", user.run("find").await);
+
+    drop(held);
+    user.until_good().await;
+    assert_finds_all(&user, nodes.keep_answering()).await;
 }
