@@ -136,7 +136,7 @@ pub(crate) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Ju
         }
         let verdict = judge.verdict(&region);
         let remedy = verdict.remedy().filter(|_| !judge.is_given_up(&region));
-        if region.report.nodes != Nodes::Absent || judge.has_answered(&region) {
+        if judge.may_have_nodes(&region) {
             judgement.remedies.extend(remedy);
             if remedy == Some(Remedy::AwaitReplies) {
                 judgement.awaited.insert(region.name.to_owned());
@@ -145,8 +145,8 @@ pub(crate) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Ju
             }
             judgement.add(&region, verdict);
         } else if let Verdict::InDoubt(_, Remedy::AwaitReceipt | Remedy::Repeat) = verdict {
-            // A region without nodes is never missing. But nodes reconnect without notice, so the
-            // request should still get there.
+            // A region without nodes is never missing. But its first node may have just connected, so
+            // the request should still get there.
             judgement.remedies.extend(remedy);
         }
     }
@@ -244,6 +244,14 @@ impl Judge<'_> {
             Some(obstacle) => is_allowed || obstacle.kind == ObstacleKind::Away,
             None => is_allowed && report.is_quiet,
         }
+    }
+
+    /// Returns false if a region has no nodes, and none that could have returned since its broker was read.
+    /// A new node announces its start, but a known one reconnects without notice.
+    fn may_have_nodes(&self, region: &Region<'_>) -> bool {
+        region.report.nodes != Nodes::Absent
+            || region.report.disconnected > 0
+            || self.has_answered(region)
     }
 
     fn has_answered(&self, region: &Region<'_>) -> bool {
@@ -357,7 +365,8 @@ impl Judge<'_> {
                 return Verdict::InDoubt(reason, Remedy::None);
             }
         }
-        if self.observed.audience != Audience::All && !report.has_agent {
+        let must_answer = self.observed.audience == Audience::All || report.has_agent;
+        if !must_answer || report.nodes == Nodes::Absent {
             Verdict::Reached
         } else if report.nodes == Nodes::Unknown {
             Verdict::MayBeEmpty

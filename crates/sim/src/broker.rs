@@ -79,6 +79,8 @@ struct Subscription {
 pub(crate) struct Nodes {
     all: Vec<Identity>,
     known: BTreeSet<Identity>,
+    /// The nodes that have ever been removed.
+    removed: BTreeSet<Identity>,
 }
 
 /// The gateways and nodes on the separated side of a split cluster.
@@ -287,6 +289,14 @@ impl Broker {
         }
     }
 
+    /// Returns the number of former nodes that are not connected, as a gateway's list of nodes has it after
+    /// a reading. Returns `None` if no node has ever left.
+    pub(crate) fn count_disconnected(&self) -> Option<u64> {
+        let Nodes { known, removed, .. } = &self.nodes;
+        let count = if self.monitored { removed.difference(known).count() } else { 0 };
+        (!removed.is_empty()).then_some(count as u64)
+    }
+
     /// Disconnects a node, if it is connected.
     pub(crate) fn disconnect_node(&mut self, node: &Identity, now: Duration) {
         if self.nodes.has(node) {
@@ -323,7 +333,7 @@ impl Broker {
 
 impl Nodes {
     fn new(all: Vec<Identity>) -> Self {
-        Self { known: all.iter().cloned().collect(), all }
+        Self { known: all.iter().cloned().collect(), all, removed: BTreeSet::new() }
     }
 
     pub(crate) fn has(&self, node: &Identity) -> bool {
@@ -340,6 +350,7 @@ impl Nodes {
     pub(crate) fn remove(&mut self, node: &Identity) {
         if self.known.remove(node) {
             self.all.retain(|known| known != node);
+            self.removed.insert(node.clone());
         }
     }
 

@@ -219,6 +219,23 @@ async fn region_without_nodes_needs_no_receipt_but_gets_a_repetition() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn empty_region_must_get_the_request_if_known_nodes_may_have_returned() {
+    let denied = Delivery::Dropped("policy-accept".to_owned());
+    for (disconnected, delivery, code) in
+        [(0, denied.clone(), 0), (1, denied, 2), (1, Delivery::Confirmed, 0)]
+    {
+        let (mut client, _) = beside(move |answer, _| {
+            let report = region(answer, "ap");
+            report.nodes = Nodes::Absent;
+            report.disconnected = disconnected;
+            report.delivery = Some(delivery.clone());
+        })
+        .await;
+        assert_eq!(run(&mut client, "find").await.code(), code, "{disconnected} disconnected");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn answer_shows_that_a_region_has_nodes_after_all() {
     let (mut client, _) = beside(|answer, _| {
         region(answer, "us").nodes = Nodes::Absent;

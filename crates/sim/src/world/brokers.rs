@@ -250,7 +250,12 @@ impl World {
             }
             BrokerCommand::ReadInterest { collectives, names } => {
                 let reading = broker.read_interest(side, &collectives, &names);
+                let disconnected = broker.count_disconnected();
                 self.answer(slot, connection, Event::InterestRead(reading));
+                if let Some(count) = disconnected {
+                    let counts = collectives.into_iter().map(|name| (name, count)).collect();
+                    self.answer(slot, connection, Event::DisconnectedCounted(counts));
+                }
             }
             BrokerCommand::AskInterest { question, subject } => {
                 let interest = broker.interest_in(side, &subject, self.now);
