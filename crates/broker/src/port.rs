@@ -55,6 +55,12 @@ pub enum BrokerCommand {
         /// The identifier that the event will carry.
         id: BarrierId,
     },
+    /// Requests a barrier that also passes only after every message that the server has sent so far.
+    /// While a new connection is taking over, it waits for that one, and so do later commands.
+    ReadBarrier {
+        /// The identifier that the event will carry.
+        id: BarrierId,
+    },
     /// Closes the connection when the server has processed every earlier command, or after one
     /// second. [`BrokerEvent::Closed`] is the last event. Later commands are ignored.
     Close,

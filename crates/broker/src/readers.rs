@@ -86,7 +86,7 @@ impl Readers {
     /// far, or was reported as lost. Without readers, returns the command for the caller to send.
     #[must_use]
     pub fn barrier(&self, id: BarrierId) -> Option<BrokerCommand> {
-        (!self.order(Order::Barrier(id))).then_some(BrokerCommand::Barrier { id })
+        (!self.order(Order::Barrier(id))).then_some(BrokerCommand::ReadBarrier { id })
     }
 
     /// Returns true if the pool's task has taken the order.

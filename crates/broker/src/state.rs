@@ -110,7 +110,7 @@ impl AdapterState {
                 subject,
                 reason: RefusedPublish::Disconnected,
             }),
-            BrokerCommand::Barrier { .. } => {}
+            BrokerCommand::Barrier { .. } | BrokerCommand::ReadBarrier { .. } => {}
             BrokerCommand::Close => return Offline::Close,
         }
         Offline::Done

@@ -124,7 +124,9 @@ async fn serve(
                     count.take(&one.payload);
                     continue;
                 }
-                BrokerCommand::Barrier { id } => BrokerEvent::BarrierPassed { id },
+                BrokerCommand::Barrier { id } | BrokerCommand::ReadBarrier { id } => {
+                    BrokerEvent::BarrierPassed { id }
+                }
                 BrokerCommand::Unsubscribe { id } => BrokerEvent::Unsubscribed { id },
                 BrokerCommand::Close => BrokerEvent::Closed,
                 BrokerCommand::Publish(_)

@@ -264,13 +264,15 @@ impl Pump {
     }
 
     /// Returns true if a command cannot be carried out yet. When the next connection has subscribed,
-    /// only publications and barriers continue, because it would miss changes of the subscriptions.
+    /// only publications and their barriers continue: it would miss changes of the subscriptions, and
+    /// its messages are not read yet.
     fn must_wait(&self, command: &BrokerCommand) -> bool {
         match command {
             BrokerCommand::Publish(_) | BrokerCommand::Request { .. } => self.publish_at.is_some(),
             BrokerCommand::Barrier { .. } => false,
             BrokerCommand::Subscribe { .. }
             | BrokerCommand::Unsubscribe { .. }
+            | BrokerCommand::ReadBarrier { .. }
             | BrokerCommand::Close => self.handover.is_taking_over(),
         }
     }

@@ -239,7 +239,9 @@ impl Session {
                 let publication = Publication { subject, headers: Vec::new(), payload };
                 self.publish(publication, Some(&reply), state);
             }
-            BrokerCommand::Barrier { id } => self.ping(PendingPong::Barrier(id)),
+            BrokerCommand::Barrier { id } | BrokerCommand::ReadBarrier { id } => {
+                self.ping(PendingPong::Barrier(id))
+            }
             BrokerCommand::Close => {
                 self.phase = Phase::Closing;
                 self.ping(PendingPong::Phase);

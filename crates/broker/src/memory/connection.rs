@@ -90,7 +90,9 @@ impl MemoryConnection {
                 let publication = Publication { subject, headers: Vec::new(), payload };
                 exchange.publish_from(self.id, &publication, Some(&reply));
             }
-            Some(BrokerCommand::Barrier { id }) => exchange.barrier(self.id, id),
+            Some(BrokerCommand::Barrier { id } | BrokerCommand::ReadBarrier { id }) => {
+                exchange.barrier(self.id, id)
+            }
             Some(BrokerCommand::Close) | None => return false,
         }
         true

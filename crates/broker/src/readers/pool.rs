@@ -142,7 +142,7 @@ impl Pool {
                 self.staying().for_each(|reader| reader.send(BrokerCommand::Unsubscribe { id }));
                 self.hold(BrokerCommand::Unsubscribe { id });
             }
-            Order::Barrier(id) => self.hold(BrokerCommand::Barrier { id }),
+            Order::Barrier(id) => self.hold(BrokerCommand::ReadBarrier { id }),
         }
     }
 

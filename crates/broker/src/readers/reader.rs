@@ -85,7 +85,7 @@ impl Reader {
 
     pub(super) fn ask(&mut self, barrier: BarrierId) {
         self.barriers.push_back(barrier);
-        self.send(BrokerCommand::Barrier { id: barrier });
+        self.send(BrokerCommand::ReadBarrier { id: barrier });
     }
 
     pub(super) fn on_passed(&mut self) {

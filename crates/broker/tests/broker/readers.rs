@@ -151,6 +151,29 @@ async fn renewal_replaces_all_readers_without_loss() {
 }
 
 #[tokio::test]
+async fn barrier_covers_the_messages_of_connections_that_are_taking_over() {
+    let pki = Pki::new();
+    let server = NatsServer::start(&pki.server_section("localhost")).await;
+    let with = |tls| BrokerConfig {
+        tls: Some(tls),
+        ..config(&[format!("tls://localhost:{}", server.port())])
+    };
+    let mut publisher = Client::connect(with(TlsOptions::fixed(pki.client("node")))).await;
+    let (renew, renewed) = watch::channel(pki.client("gw"));
+    let (mut client, _) = member(with(TlsOptions::renewed(renewed))).await;
+    let before = open(&mut client, &server).await;
+    renew.send(pki.client("gw")).unwrap();
+    members(&server, |found| found.difference(&before).count() == MEMBERS).await;
+
+    for _ in 0..200 {
+        publisher.publish(SUBJECT, "answer").await;
+    }
+    publisher.barrier().await;
+
+    assert_eq!(barrier_of_all(&mut client).await.payloads.len(), 200);
+}
+
+#[tokio::test]
 async fn readers_leave_a_stopping_server_without_loss() {
     let first = NatsServer::start_member("first", None).await;
     let second = NatsServer::start_member("second", Some(&first)).await;

@@ -167,6 +167,7 @@ impl BrokerOut {
                     | BrokerCommand::Unsubscribe { .. }
                     | BrokerCommand::Request { .. }
                     | BrokerCommand::Barrier { .. }
+                    | BrokerCommand::ReadBarrier { .. }
                     | BrokerCommand::Close => None,
                 }
             }
