@@ -183,7 +183,7 @@ impl Gateway {
             Event::DisconnectedCounted(counts) => self.hints.on_disconnected(&counts, self.now),
             Event::BeaconHeard(beacon) => self.on_beacon(beacon),
             Event::BrokerPing(ping) => {
-                self.local.connections.on_ping(&ping, &self.me.gateway, self.now.mono);
+                self.local.connections.on_ping(&ping, &self.config, self.now.mono);
             }
             Event::ServersSplit(servers) => self.on_servers_split(&servers),
             Event::LinkUp { link, peer, dialed } => self.on_link_up(link, peer, dialed),

@@ -321,7 +321,7 @@ impl Gateway {
     fn on_unproven_beacon(&mut self, beacon: Beacon) {
         let peer = self.peers.get(&beacon.gateway).filter(|peer| peer.works());
         if peer.is_some_and(|peer| peer.hello().incarnation <= beacon.incarnation) {
-            self.local.connections.on_running_member(&beacon.gateway, self.now.mono);
+            self.local.connections.on_running_member(&beacon.gateway, &self.config, self.now.mono);
         } else if self.local.connections.await_proof(&beacon.gateway, &self.config) {
             self.actions.push(Action::PingOnBroker { gateway: beacon.gateway });
         }

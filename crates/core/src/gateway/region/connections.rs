@@ -125,10 +125,16 @@ impl Connections {
     }
 
     /// Counts a sibling as a member of the queue groups, unless it is one already.
-    pub(crate) fn on_running_member(&mut self, gateway: &GatewayId, now: Duration) {
-        if !self.watched.get(gateway).is_some_and(Watched::is_member) {
-            self.watched
-                .insert(gateway.clone(), Watched { joined: Some(true), ..Watched::new(now) });
+    pub(crate) fn on_running_member(
+        &mut self,
+        gateway: &GatewayId,
+        config: &Config,
+        now: Duration,
+    ) {
+        self.watch(gateway, config, now);
+        if let Some(watched) = self.watched.get_mut(gateway).filter(|watched| !watched.is_member())
+        {
+            *watched = Watched { joined: Some(true), ..Watched::new(now) };
             self.task.wake();
         }
     }
@@ -185,7 +191,8 @@ impl Connections {
         self.task.wake();
     }
 
-    pub(crate) fn on_ping(&mut self, ping: &BrokerPing, me: &GatewayId, now: Duration) {
+    pub(crate) fn on_ping(&mut self, ping: &BrokerPing, config: &Config, now: Duration) {
+        let me = &config.gateway;
         match ping {
             BrokerPing::Subscribed => {
                 self.can_ping = true;
@@ -197,7 +204,7 @@ impl Connections {
             BrokerPing::Answered(gateway) if gateway == me => self.on_goodbye(me),
             BrokerPing::Answered(gateway) => {
                 if self.unproven.remove(gateway) {
-                    self.on_running_member(gateway, now);
+                    self.on_running_member(gateway, config, now);
                 }
                 self.change(gateway, |watched| watched.on_heard(now));
             }
