@@ -167,8 +167,7 @@ pub fn literal_identities<'a>(filter: &'a Filter, agent: &str) -> Option<&'a [St
         && filter.class.is_empty()
         && filter.compound.is_empty()
         && filter.agent.iter().all(|wanted| wanted == agent);
-    let literal = filter.identity.iter().all(|identity| !identity.starts_with('/'));
-    (only_identities && literal && !filter.identity.is_empty()).then_some(&filter.identity)
+    filter.names().filter(|_| only_identities)
 }
 
 fn given(texts: &[String]) -> impl Iterator<Item = &str> {

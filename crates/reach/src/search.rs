@@ -138,9 +138,7 @@ impl Search {
 
 /// Returns the lists of names outside which no node counts.
 fn named(wanted: &Wanted<'_>) -> Vec<BTreeSet<String>> {
-    let identities = &wanted.filter.identity;
-    let is_literal = !identities.is_empty() && !identities.iter().any(|name| name.starts_with('/'));
-    let of_filter = is_literal.then(|| identities.iter().cloned().collect());
+    let of_filter = wanted.filter.names().map(|names| names.iter().cloned().collect());
     let of_list =
         wanted.listed.map(|nodes| nodes.iter().map(|node| node.as_str().to_owned()).collect());
     of_filter.into_iter().chain(of_list).collect()

@@ -35,7 +35,7 @@ pub struct Share {
 }
 
 /// A summary of different nodes. Nodes count instead of messages, so that one which replies again and
-/// again neither raises the count nor stands in for another.
+/// again neither raises the count nor hides a missing one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Senders {
     /// The number of nodes.

@@ -43,6 +43,12 @@ impl Filter {
             && self.compound.is_empty()
     }
 
+    /// Returns the identities if there are any, and none is a regular expression. No other node matches.
+    pub fn names(&self) -> Option<&[String]> {
+        let has_pattern = self.identity.iter().any(|name| name.starts_with('/'));
+        (!self.identity.is_empty() && !has_pattern).then_some(&self.identity)
+    }
+
     /// Appends the filter as JSON, including its empty lists.
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
         let mut object = ObjectWriter::open(out);

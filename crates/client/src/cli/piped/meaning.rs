@@ -44,8 +44,7 @@ pub(super) fn of(input: Input, filter: &Filter, effect: Effect) -> Result<Meanin
             return Ok(Meaning::Unrelated);
         }
     };
-    let names = &filter.identity;
-    if !names.is_empty() && !names.iter().any(|name| name.starts_with('/')) {
+    if filter.names().is_some() {
         Ok(Meaning::Unrelated)
     } else if is_empty(filter) || (effect == Effect::Acts && is_direct) {
         Err(refusal)
