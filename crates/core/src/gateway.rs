@@ -123,7 +123,8 @@ impl Gateway {
         let before = std::mem::replace(&mut self.now, now);
         self.follow_clock(before);
         let is_sign_of_life = matches!(&event, Event::Link(fact) if fact.is_sign_of_life());
-        let is_gathering = matches!(&event, Event::FromBroker(message) if message.more || !self.traffic.reply_batches.is_empty());
+        let is_gathering = matches!(&event, Event::FromBroker(message)
+            if message.more || !self.traffic.reply_batches.is_empty());
         let next_unit = self.traffic.account.next_unit();
         self.on_event(event);
         let was_only_gathered = is_gathering

@@ -137,10 +137,14 @@ impl Gateway {
         self.deadline.is_some_and(|deadline| deadline <= now)
     }
 
-    /// Leaves the steps to a later event, or to a tick when a batch that opens now is due. They would
+    /// Leaves the steps to a later event, or to a tick when the first open batch is due. They would
     /// take longer than gathering a reply does, and have nothing to send yet.
     pub(crate) fn settle_soon(&mut self) {
-        let soon = self.now.mono + WINDOW;
+        let batches = [
+            self.traffic.request_batches.next_deadline(),
+            self.traffic.reply_batches.next_deadline(),
+        ];
+        let soon = batches.into_iter().flatten().min().unwrap_or(self.now.mono + WINDOW);
         self.deadline = Some(self.deadline.map_or(soon, |deadline| deadline.min(soon)));
     }
 }
