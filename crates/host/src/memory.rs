@@ -36,7 +36,8 @@ fn group_limit(root: &Path, groups: &str) -> Option<u64> {
         };
         let own = top.join(group.trim_start_matches('/'));
         let read = |folder: &Path| fs::read_to_string(folder.join(file)).ok()?.trim().parse().ok();
-        read(&own).or_else(|| read(&top))
+        // The limit of an enclosing group, such as a slice of systemd, applies too.
+        own.ancestors().take_while(|folder| folder.starts_with(&top)).filter_map(read).min()
     });
     limits.min()
 }
@@ -71,5 +72,7 @@ mod tests {
         assert_eq!(limit("0::/unit\n"), None);
         write("unit/memory.max", "2048\n");
         assert_eq!(limit("0::/unit\n"), Some(2048));
+        write("unit/inner/memory.max", "max\n");
+        assert_eq!(limit("0::/unit/inner\n"), Some(2048));
     }
 }
