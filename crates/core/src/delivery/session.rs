@@ -223,6 +223,10 @@ impl Inbox {
         Arrival::Accepted
     }
 
+    pub(crate) fn set_window(&mut self, window: u64) {
+        self.window = window;
+    }
+
     /// Returns credit for a frame that was queued, published or dropped.
     pub(crate) fn release(&mut self, weight: u64, due: Duration) {
         self.released += weight;
@@ -242,14 +246,18 @@ impl Inbox {
 
     /// Returns true if a quarter of the window is free and the peer does not know it.
     fn is_urgent(&self) -> bool {
-        self.released + self.window - self.last_ack.granted >= self.window / 4
+        self.granted() - self.last_ack.granted >= self.window / 4
+    }
+
+    /// Returns the total weight that the peer may send. A smaller window takes no credit back.
+    fn granted(&self) -> u64 {
+        (self.released + self.window).max(self.last_ack.granted)
     }
 
     /// Returns the acknowledgement to send now.
     pub(crate) fn ack(&mut self) -> Ack {
         self.ack_due = None;
-        self.last_ack =
-            Ack { epoch: self.epoch, next: self.next, granted: self.released + self.window };
+        self.last_ack = Ack { epoch: self.epoch, next: self.next, granted: self.granted() };
         self.last_ack
     }
 }

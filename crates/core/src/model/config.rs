@@ -282,6 +282,10 @@ pub struct Limits {
     /// Limit on what a peer may have sent that this gateway has not processed, in bytes of frame
     /// weight. It is raised to twice `frame_bytes_max` if it is lower.
     pub window_bytes: u64,
+    /// Further credit, which all peers share equally. A fast and distant line needs it if there are few
+    /// of them, because a peer can send only one window in each round trip.
+    #[serde(default)]
+    pub window_spare_bytes: u64,
     /// Limit on the bytes that were published and that the broker has not confirmed.
     pub publish_bytes_max: u64,
     /// Limit on the messages that were published and that the broker has not confirmed.
@@ -383,6 +387,7 @@ impl Default for Limits {
             queue_spare_bytes: 0,
             retention_bytes_max: 32 * MIB,
             window_bytes: 16 * MIB,
+            window_spare_bytes: 0,
             publish_bytes_max: 16 * MIB,
             publish_messages_max: 8192,
             accounts_max: 1 << 18,

@@ -152,7 +152,10 @@ fn limits(table: &Table<'_>, limits: &mut Limits) {
         limits.queue_spare_bytes = 0;
     }
     table.bytes("retention_bytes").positive().assign(&mut limits.retention_bytes_max);
-    table.bytes("window_bytes").positive().assign(&mut limits.window_bytes);
+    if let Some(bytes) = table.bytes("window_bytes").positive().optional() {
+        limits.window_bytes = bytes;
+        limits.window_spare_bytes = 0;
+    }
     table.get("gateways").positive().assign(&mut limits.gateways_max);
     if limits.window_bytes < limits.frame_bytes_max.saturating_add(FRAME_OVERHEAD_MAX) {
         let reason = "must exceed limits.frame_bytes by 2 MiB, so that the largest frame fits";

@@ -82,7 +82,8 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
         Incarnation(0),
     );
     core.hints.monitors = !broker.monitors.is_empty();
-    core.limits.queue_spare_bytes = memory.spare_bytes;
+    core.limits.queue_spare_bytes = memory.queue_spare_bytes;
+    core.limits.window_spare_bytes = memory.window_spare_bytes;
     core_keys::read(&root, teams, &mut core);
     let list_file = regions::read(&root, &identity.naming.uris, &mut core);
     let replace = super::buckets::read(&root.section("buckets"), &mut core);

@@ -120,7 +120,13 @@ fn the_defaults_are_those_documented() {
     assert_eq!((config.http, config.transit), (None, false));
     assert_eq!(config.drain_grace, DRAIN_GRACE_DEFAULT);
     assert_eq!(config.periods, Periods::default());
-    assert_eq!(config.limits, Limits::default());
+    let memory = super::memory::MemoryDefaults::of(antiphon_host::memory::bytes_max());
+    let limits = Limits {
+        queue_spare_bytes: memory.queue_spare_bytes,
+        window_spare_bytes: memory.window_spare_bytes,
+        ..Limits::default()
+    };
+    assert_eq!(config.limits, limits);
     assert!(config.federation.is_empty());
 }
 

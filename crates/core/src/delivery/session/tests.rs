@@ -95,3 +95,15 @@ fn credit_is_granted_at_once_when_a_quarter_of_the_window_is_free() {
     assert_eq!(inbox.ack().granted, WINDOW + 250);
     assert_eq!(inbox.ack_due(), None);
 }
+
+#[test]
+fn smaller_window_keeps_the_credit_that_was_granted() {
+    let (_, mut inbox) = opened();
+    inbox.set_window(3 * WINDOW);
+    assert_eq!(inbox.ack().granted, 3 * WINDOW);
+    inbox.set_window(WINDOW);
+    assert_eq!(inbox.ack().granted, 3 * WINDOW);
+    assert_eq!(inbox.on_frame(Epoch(1), 0, 3 * WINDOW, soon()), Arrival::Accepted);
+    inbox.release(3 * WINDOW, soon());
+    assert_eq!(inbox.ack().granted, 4 * WINDOW);
+}

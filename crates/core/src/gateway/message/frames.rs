@@ -50,7 +50,7 @@ impl Gateway {
                 self.take_frame(*frame, credit);
             }
             Err(malformed) => {
-                self.peers.release(&credit, &self.config.periods, self.now.mono);
+                self.peers.release(&credit, &self.config, self.now.mono);
                 let (subject, request) = (malformed.reason.as_str(), None);
                 let message = Undelivered::Message { subject, request, size: weight };
                 self.drop_message(message, DropReason::Malformed);
@@ -122,7 +122,7 @@ impl Gateway {
             Step::Drop(reason) => Err(reason),
         };
         if let Some(credit) = credit {
-            self.peers.release(&credit, &self.config.periods, self.now.mono);
+            self.peers.release(&credit, &self.config, self.now.mono);
         }
         match lane {
             Err(reason) => self.drop_queued(queued, reason),

@@ -141,7 +141,7 @@ impl Gateway {
     }
 
     fn drop_unverified_frame(&mut self, frame: &UnverifiedFrame) {
-        self.peers.release(&frame.credit, &self.config.periods, self.now.mono);
+        self.peers.release(&frame.credit, &self.config, self.now.mono);
         let frame = Undelivered::Frame(&frame.queued.frame);
         self.drop_message(frame, DropReason::OriginUnproved);
     }

@@ -291,7 +291,7 @@ impl Gateway {
         self.traffic.replays.take_held().for_each(|queued| self.forward(queued));
         for WaitingFrame { queued, credit } in self.local.broker.waiting.take_all() {
             if let Some(credit) = credit {
-                self.peers.release(&credit, &self.config.periods, self.now.mono);
+                self.peers.release(&credit, &self.config, self.now.mono);
             }
             self.forward(queued);
         }
@@ -309,7 +309,7 @@ impl Gateway {
                 return;
             };
             if let Some(credit) = credit {
-                self.peers.release(&credit, &self.config.periods, self.now.mono);
+                self.peers.release(&credit, &self.config, self.now.mono);
             }
             self.egress(queued);
         }

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use super::{Inbox, Outbox, Peer, Phase, SendWindow, send};
 use crate::{
     Accept, Ack, Action, Compressed, Config, Control, Epoch, Frame, LinkId, LinkOrder, Malformed,
-    Open, Periods, Sequenced,
+    Open, Sequenced,
     delivery::session::{Arrival, Breach},
     gateway::{fabric::peers::Peers, message::frames::Credit},
 };
@@ -134,12 +134,14 @@ impl Peer {
 
 impl Peers {
     /// Returns the credit for a frame to the peer that sent it.
-    pub(crate) fn release(&mut self, credit: &Credit, periods: &Periods, now: Duration) {
+    pub(crate) fn release(&mut self, credit: &Credit, config: &Config, now: Duration) {
+        let spare = config.limits.window_spare_bytes / self.len().max(1) as u64;
         let peer = self.get_mut(&credit.peer);
         let peer = peer.filter(|peer| peer.hello.incarnation == credit.incarnation);
         let inbox = peer.and_then(|peer| peer.inbox.as_mut());
         if let Some(inbox) = inbox.filter(|inbox| inbox.epoch() == credit.epoch) {
-            inbox.release(credit.weight, now + periods.ack_delay);
+            inbox.set_window(config.limits.window().saturating_add(spare));
+            inbox.release(credit.weight, now + config.periods.ack_delay);
             self.arm_ack(&credit.peer, now);
         }
     }
