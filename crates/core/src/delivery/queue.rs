@@ -91,6 +91,10 @@ impl Queues {
         self.spare_bytes = spare_bytes;
     }
 
+    pub(crate) fn lag(&self) -> Lag {
+        self.lag
+    }
+
     pub(crate) fn set_lag(&mut self, lag: Lag) {
         self.lag = lag;
     }

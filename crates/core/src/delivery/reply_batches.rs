@@ -20,12 +20,15 @@ const OPEN_MAX: usize = 32;
 const REPLIES_MAX: usize = 128;
 /// Limit on the bytes of replies in one frame. A larger single reply gets its own frame.
 const BYTES_MAX: u64 = 64 << 10;
+/// Limit on the frames of a batch that waits. They leave together, and so wake the peer once.
+const WAITING_FRAMES_MAX: usize = 8;
 /// Bytes that each reply adds to a frame besides its payload.
 const EACH: u64 = 4;
 
 /// The open batches. `R` is the data read from the first reply, which is valid for all replies.
 ///
-/// Limits: [`OPEN_MAX`] batches of [`BYTES_MAX`] bytes and one reply, for [`WINDOW`] or their wait.
+/// Limits: [`OPEN_MAX`] batches of up to [`WAITING_FRAMES_MAX`] times [`BYTES_MAX`] bytes, for [`WINDOW`]
+/// or their wait.
 #[derive(Debug)]
 pub(crate) struct ReplyBatches<R> {
     /// The batches, ordered by their latest reply. Each has its own return address. They are boxed,
@@ -40,11 +43,12 @@ pub(crate) struct ReplyBatch<R> {
     pub(crate) read: R,
     /// The time when the first reply arrived.
     pub(crate) since: Duration,
-    /// The payloads to publish, in the order of their arrival.
-    pub(crate) payloads: Vec<Bytes>,
+    /// The payloads of each frame, in the order of their arrival.
+    pub(crate) frames: Vec<Vec<Bytes>>,
     /// The time for which it stays open even if the gateway is idle.
     pub(crate) wait: Option<Duration>,
     address: Federation,
+    /// The bytes of the last frame.
     bytes: u64,
 }
 
@@ -102,41 +106,43 @@ impl<R> ReplyBatches<R> {
     }
 }
 
-impl<R: Clone> ReplyBatch<R> {
+impl<R> ReplyBatch<R> {
     pub(crate) fn new(address: &Federation, read: R, now: Duration) -> Box<Self> {
         let address = address.clone();
-        Box::new(Self { read, since: now, payloads: Vec::new(), wait: None, address, bytes: 0 })
+        Box::new(Self { read, since: now, frames: Vec::new(), wait: None, address, bytes: 0 })
     }
 
-    /// Adds a reply. If the frame has no room for it, returns a batch with the earlier replies.
-    pub(crate) fn add(
-        &mut self,
-        payload: Bytes,
-        room: BatchLimits,
-        now: Duration,
-    ) -> Option<Box<Self>> {
+    /// Adds a reply to the last frame, or to a new one if that has no room for it.
+    pub(crate) fn add(&mut self, payload: Bytes, room: BatchLimits) {
         let bytes = payload.len() as u64 + EACH;
-        let fits = self.payloads.len() < room.replies && self.bytes + bytes <= room.bytes;
-        let before = (!fits && !self.payloads.is_empty()).then(|| {
-            Box::new(Self {
-                read: self.read.clone(),
-                since: std::mem::replace(&mut self.since, now),
-                payloads: std::mem::take(&mut self.payloads),
-                wait: self.wait,
-                address: self.address.clone(),
-                bytes: std::mem::take(&mut self.bytes),
-            })
-        });
-        self.bytes += bytes;
-        self.payloads.push(payload);
-        before
+        match self.frames.last_mut() {
+            Some(frame) if frame.len() < room.replies && self.bytes + bytes <= room.bytes => {
+                frame.push(payload);
+                self.bytes += bytes;
+            }
+            Some(_) | None => {
+                self.frames.push(vec![payload]);
+                self.bytes = bytes;
+            }
+        }
     }
-}
 
-impl<R> ReplyBatch<R> {
-    /// Returns true if no reply can be added.
-    pub(crate) fn is_full(&self, room: BatchLimits) -> bool {
-        self.payloads.len() >= room.replies || self.bytes >= room.bytes
+    /// Takes out the frames that have to leave, because the batch is at its limit. A last frame with
+    /// room stays.
+    pub(crate) fn take_full(&mut self, room: BatchLimits) -> Vec<Vec<Bytes>> {
+        let frames_max = if self.wait.is_some() { WAITING_FRAMES_MAX } else { 1 };
+        let is_last_full = self.frames.last().is_some_and(|frame| frame.len() >= room.replies);
+        if self.bytes >= room.bytes || (is_last_full && self.frames.len() >= frames_max) {
+            std::mem::take(&mut self.frames)
+        } else if self.frames.len() > frames_max {
+            self.frames.drain(..self.frames.len() - 1).collect()
+        } else {
+            Vec::new()
+        }
+    }
+
+    pub(crate) fn replies(&self) -> usize {
+        self.frames.iter().map(Vec::len).sum()
     }
 
     pub(crate) fn request(&self) -> &str {
@@ -172,12 +178,16 @@ mod tests {
         let (address, now) = (address(request), Duration::ZERO);
         let batch = collector.take(&address);
         let mut batch = batch.unwrap_or_else(|| ReplyBatch::new(&address, request, now));
-        let before = batch.add(vec![0; bytes].into(), room, now);
-        let last = if batch.is_full(room) { Some(batch) } else { collector.keep(batch) };
-        let sizes = |closed: Box<ReplyBatch<u32>>| {
-            (closed.read, closed.payloads.iter().map(Bytes::len).collect())
-        };
-        [before, last].into_iter().flatten().map(sizes).collect()
+        batch.add(vec![0; bytes].into(), room);
+        let mut left =
+            Vec::from_iter(batch.take_full(room).into_iter().map(|frame| (request, frame)));
+        if !batch.frames.is_empty()
+            && let Some(displaced) = collector.keep(batch)
+        {
+            left.push((displaced.read, displaced.frames.concat()));
+        }
+        let sizes = |frame: &[Bytes]| frame.iter().map(Bytes::len).collect();
+        left.iter().map(|(request, frame)| (*request, sizes(frame))).collect()
     }
 
     #[test]
@@ -190,10 +200,24 @@ mod tests {
         let large = add(&mut collector, 2, 500, room);
         assert_eq!(large, [(2, vec![30, 30]), (2, vec![500])], "a large reply gets its own frame");
         let left = std::iter::from_fn(|| collector.close_next());
-        assert_eq!(left.map(|batch| batch.payloads.len()).collect::<Vec<_>>(), [1]);
+        assert_eq!(left.map(|batch| batch.replies()).collect::<Vec<_>>(), [1]);
         let room = BatchLimits::for_several(1 << 20);
         let left: Vec<_> = (0..300).flat_map(|_| add(&mut collector, 3, 1, room)).collect();
         assert_eq!(left.iter().map(|(_, sizes)| sizes.len()).collect::<Vec<_>>(), [128, 128]);
+    }
+
+    #[test]
+    fn frames_of_a_waiting_batch_leave_together() {
+        let room = BatchLimits::for_several(100);
+        let mut batch = ReplyBatch::new(&address(1), (), Duration::ZERO);
+        batch.wait = Some(WINDOW);
+        let mut add = |bytes| {
+            batch.add(vec![0; bytes].into(), room);
+            batch.take_full(room).len()
+        };
+        assert!((0..WAITING_FRAMES_MAX).all(|_| add(60) == 0));
+        assert_eq!(add(60), WAITING_FRAMES_MAX);
+        assert_eq!(add(500), 2, "a large reply never waits");
     }
 
     #[test]

@@ -1,10 +1,12 @@
 //! Replies that enter the fabric here, for clients of other regions.
 
+use std::time::Duration;
+
 use antiphon_wire::{Collective, Transport};
 use bytes::Bytes;
 
 use crate::{
-    Body, Config, Gateway, ReplyBody, UnitKind,
+    Body, Config, Gateway, Lag, Priority, ReplyBody, UnitKind,
     delivery::{
         records::MessageOutcome,
         reply_batches::{BatchLimits, ReplyBatch},
@@ -71,13 +73,20 @@ impl Gateway {
                 self.now,
             );
         }
-        batch.wait = self.traffic.streaks.on_reply(batch.request(), self.now.mono);
+        let wait = self.traffic.streaks.on_reply(batch.request(), self.now.mono);
+        // A gateway that is behind has no wake-ups to save, and its queues must see each frame at once.
+        batch.wait = wait.filter(|_| self.traffic.queues.of(Priority::Message).lag() == Lag::None);
         let room = BatchLimits::for_several(self.config.limits.frame_bytes_max);
-        let before = batch.add(transport.without_federation(), room, self.now.mono);
-        let last =
-            if batch.is_full(room) { Some(batch) } else { self.traffic.reply_batches.keep(batch) };
-        for batch in [before, last].into_iter().flatten() {
-            self.send_replies(*batch);
+        batch.add(transport.without_federation(), room);
+        let since = batch.since;
+        for payloads in batch.take_full(room) {
+            self.send_reply_frame(batch.read.clone(), payloads, since);
+            batch.since = self.now.mono;
+        }
+        if !batch.frames.is_empty()
+            && let Some(displaced) = self.traffic.reply_batches.keep(batch)
+        {
+            self.send_replies(*displaced);
         }
         Ok(())
     }
@@ -107,7 +116,7 @@ impl Gateway {
     /// Sends the replies that have been collected for long enough.
     pub(crate) fn send_due_reply_batches(&mut self) {
         while let Some(batch) = self.traffic.reply_batches.close_due(self.now.mono) {
-            if batch.payloads.len() == 1 {
+            if batch.replies() == 1 {
                 self.traffic.streaks.end(batch.request());
             }
             self.send_replies(*batch);
@@ -115,9 +124,21 @@ impl Gateway {
     }
 
     fn send_replies(&mut self, batch: ReplyBatch<ReplyDestination>) {
+        let destinations = std::iter::repeat_n(batch.read, batch.frames.len());
+        for (destination, payloads) in destinations.zip(batch.frames) {
+            self.send_reply_frame(destination, payloads, batch.since);
+        }
+    }
+
+    fn send_reply_frame(
+        &mut self,
+        destination: ReplyDestination,
+        payloads: Vec<Bytes>,
+        since: Duration,
+    ) {
         let ReplyDestination { echoed: EchoedAddress { request, address }, collective, federated } =
-            batch.read;
-        let mut payloads = batch.payloads.into_iter();
+            destination;
+        let mut payloads = payloads.into_iter();
         let Some(payload) = payloads.next() else { return };
         let draft = Draft {
             kind: UnitKind::Reply,
@@ -125,7 +146,7 @@ impl Gateway {
             prefer: Some(address.gateway),
             flow: flow_of(&self.me.gateway, &address.reply_to),
             lifetime: self.config.periods.lifetime_max,
-            since: batch.since,
+            since,
             record: Some(self.traffic.record(&request, MessageOutcome::Answered, self.now)),
             body: Body::Reply(ReplyBody {
                 request,

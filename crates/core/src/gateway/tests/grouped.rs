@@ -53,9 +53,9 @@ fn replies_of_a_burst_share_a_frame_although_no_more_messages_wait() {
     for _ in 0..41 {
         bench.publish_at_once(REPLY_SUBJECT, reply.clone());
     }
-    assert_eq!(sent(&bench), [("one", 1); 31], "before the burst is recognised");
+    assert_eq!(sent(&bench), [("one", 1); 16], "before the burst is recognised");
     bench.wait(1);
-    assert_eq!(sent(&bench)[31..], [("one", 10)]);
+    assert_eq!(sent(&bench)[16..], [("one", 25)]);
     bench.publish_at_once(REPLY_SUBJECT, answer("two"));
     assert_eq!(sent(&bench).last(), Some(&("two", 1)), "the burst is over");
 }
