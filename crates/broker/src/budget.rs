@@ -78,7 +78,7 @@ impl MemoryBudget {
         let bytes = bytes.saturating_add(MESSAGE_OVERHEAD_BYTES);
         let held = self.held_bytes();
         if held != 0 && held.saturating_add(bytes) > self.0.bytes_max {
-            // The connection now waits for its caller, which must not wait for it in turn.
+            // The connection now waits for its caller, and no longer for CPU time.
             *self.long_read_at() = None;
             return None;
         }

@@ -202,8 +202,7 @@ impl Shell {
         let mut busy = Duration::ZERO;
         while !self.state.stopping {
             let deadline = self.next_deadline();
-            let pause = lag::pause(&self.broker.budget, self.interest.as_ref());
-            let input = self.inputs.next(deadline, pause).await;
+            let input = self.inputs.next(deadline).await;
             let begun = Instant::now();
             self.handle(input)?;
             self.handle_queued(begun + TIME_SLICE);
@@ -232,7 +231,6 @@ impl Shell {
     /// Takes no events while the shell stops, because the code that closes links and broker waits
     /// for the last event of each.
     fn handle_queued(&mut self, until: Instant) {
-        let is_paused = lag::needs_pause(&self.broker.budget);
         for _ in 0..AT_ONCE {
             let mut idle = true;
             // A request to many nodes needs a verdict for every 100 messages, and the later ones
@@ -249,7 +247,6 @@ impl Shell {
                 idle = false;
             }
             if !self.state.stopping
-                && !is_paused
                 && let Ok(event) = self.inputs.broker.try_recv()
             {
                 self.on_broker(event);

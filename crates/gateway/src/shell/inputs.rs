@@ -40,16 +40,8 @@ pub(super) enum Input {
 }
 
 impl Inputs {
-    /// Waits for the next input, or until `deadline`. Takes none from the broker before `pause` ends.
-    pub(super) async fn next(
-        &mut self,
-        deadline: Option<Instant>,
-        pause: impl Future<Output = ()>,
-    ) -> Input {
-        let broker = async {
-            pause.await;
-            self.broker.recv().await
-        };
+    /// Waits for the next input, or until `deadline`.
+    pub(super) async fn next(&mut self, deadline: Option<Instant>) -> Input {
         let interest = &mut self.interest;
         let interest = async {
             match interest {
@@ -61,7 +53,7 @@ impl Inputs {
             () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                 Input::Deadline
             }
-            event = broker => Input::Broker(event),
+            event = self.broker.recv() => Input::Broker(event),
             event = self.links.recv() => Input::Link(event),
             Some(event) = self.gossip.recv() => Input::Gossip(event),
             Some(event) = interest => Input::Event(event),

@@ -1,23 +1,17 @@
-//! Puts reading first while the gateway is behind its broker, and reports that lag to the core.
+//! Reports to the core that the gateway is behind its broker, so that reading comes first.
 //!
 //! Messages wait in the intake while the core is busy. If the intake were full, the gateway would
 //! stop reading, and the broker would disconnect it. That loses the messages of all users, and counts
 //! none of them.
 
-use std::time::Duration;
-
 use antiphon_broker::MemoryBudget;
 use antiphon_core::{Event, Lag};
-use tokio::time::sleep;
 
 use super::{InterestOut, Shell};
 
 /// Limit on the part of the intake that is kept free, in bytes. Reading continues into it while the
 /// core finishes its current work.
 const HEADROOM_BYTES_MAX: usize = 16 << 20;
-
-/// Interval at which the loop checks whether its pause may end.
-const PAUSE_STEP: Duration = Duration::from_millis(1);
 
 /// The state of the intake.
 #[derive(Clone, Copy, Debug)]
@@ -51,26 +45,6 @@ impl Shell {
     }
 }
 
-/// Returns true if the loop should leave the broker's messages in the intake for now.
-///
-/// On a busy machine, reading would otherwise share its CPU time with compression, and the broker would
-/// disconnect the gateway although the intake has room. The pause ends when the intake is full, at the
-/// latest.
-pub(super) fn needs_pause(budget: &MemoryBudget) -> bool {
-    Intake::of(budget).needs_pause()
-}
-
-/// Waits until the loop may take the broker's next message.
-pub(super) async fn pause(budget: &MemoryBudget, interest: Option<&InterestOut>) {
-    while needs_pause(budget) {
-        // The pause may last until the intake is full, and the broker's room must be known by then.
-        if let Some(interest) = interest {
-            interest.broker_room().want();
-        }
-        sleep(PAUSE_STEP).await;
-    }
-}
-
 impl Intake {
     fn of(budget: &MemoryBudget) -> Self {
         Self {
@@ -78,11 +52,6 @@ impl Intake {
             bytes_max: budget.bytes_max(),
             is_catching_up: budget.is_catching_up(),
         }
-    }
-
-    /// Returns true if a pause of the loop helps reading. In a full intake, only the loop can make room.
-    fn needs_pause(self) -> bool {
-        self.is_catching_up && !self.is_full()
     }
 
     fn is_full(self) -> bool {
@@ -137,12 +106,5 @@ mod tests {
         assert_eq!(catching_up(230).lag(Lag::Overloaded, || false), Lag::Overloaded);
         assert_eq!(catching_up(230).lag(Lag::Behind, || false), Lag::Behind);
         assert_eq!(holding(230).lag(Lag::Overloaded, || false), Lag::Behind);
-    }
-
-    #[test]
-    fn loop_pauses_only_for_a_connection_that_can_read_on() {
-        assert!(catching_up(100).needs_pause());
-        assert!(!catching_up(250).needs_pause());
-        assert!(!holding(100).needs_pause());
     }
 }
