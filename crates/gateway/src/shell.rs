@@ -205,7 +205,10 @@ impl Shell {
             let input = self.inputs.next(deadline).await;
             let begun = Instant::now();
             self.handle(input)?;
-            self.handle_queued(begun + TIME_SLICE);
+            if self.handle_queued(begun + TIME_SLICE) {
+                // The loop is about to wait. Yielding first would only wake another thread.
+                busy = Duration::ZERO;
+            }
             self.follow_readers();
             self.follow_list();
             self.store_regions();
@@ -226,11 +229,11 @@ impl Shell {
 
     /// Handles the events of links and broker that are already queued, up to [`AT_ONCE`] of each,
     /// and no further ones after `until`. Timers and other inputs are then checked once for all of
-    /// them, not once for each.
+    /// them, not once for each. Returns true if no event is left.
     ///
     /// Takes no events while the shell stops, because the code that closes links and broker waits
     /// for the last event of each.
-    fn handle_queued(&mut self, until: Instant) {
+    fn handle_queued(&mut self, until: Instant) -> bool {
         for _ in 0..AT_ONCE {
             let mut idle = true;
             // A request to many nodes needs a verdict for every 100 messages, and the later ones
@@ -253,9 +256,10 @@ impl Shell {
                 idle = false;
             }
             if idle || Instant::now() >= until {
-                return;
+                return idle;
             }
         }
+        false
     }
 
     fn next_deadline(&self) -> Option<Instant> {
