@@ -100,11 +100,13 @@ impl Queues {
     }
 
     /// Returns true if backlogs should leave slowly for now. Sending a frame takes more time than
-    /// storing it, and a gateway that is behind needs that time to read its broker.
+    /// compressing it, and a gateway that is behind needs that time to read its broker. While spare
+    /// memory lasts, nothing is compressed, and there is time for both.
     pub(crate) fn prefers_storing(&self) -> bool {
+        let nearly_full = self.spare_bytes + self.bytes_max / 4 * 3;
         self.lag != Lag::None
-            && self.spare_bytes == 0
-            && self.sizes().all(|(_, size)| size < self.bytes_max / 4 * 3)
+            && self.sizes.values().sum::<u64>() >= self.spare_bytes
+            && self.sizes().all(|(_, size)| size < nearly_full)
     }
 
     /// Adds a frame, and returns the frames that have to be dropped to stay within the limit. The

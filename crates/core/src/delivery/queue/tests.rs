@@ -204,3 +204,14 @@ fn region_keeps_its_own_room_when_another_has_taken_the_spare_memory() {
         |to| (0..20).filter(|_| push(&mut queues, over("p"), large(to, 1), 0).is_empty()).count();
     assert_eq!([fitting("a"), fitting("b")], [7, 3]);
 }
+
+#[test]
+fn gateway_that_is_behind_sends_at_full_speed_while_spare_memory_lasts() {
+    let mut queues = Queues::new(BYTES_MAX);
+    queues.set_spare(2 * large("a", 1).weight);
+    queues.set_lag(Lag::Behind);
+    for prefers_storing in [false, true] {
+        assert_eq!(push(&mut queues, over("p"), large("a", 1), 0), []);
+        assert_eq!(queues.prefers_storing(), prefers_storing);
+    }
+}
