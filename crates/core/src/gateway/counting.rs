@@ -271,7 +271,7 @@ impl Gateway {
 
     fn report_count(&mut self, query: Query) {
         let now = self.now.mono;
-        let Counting { taken, group, .. } = &self.counting;
+        let Counting { taken, group, .. } = &mut self.counting;
         let mut report = group.report(self.me.incarnation, taken.read(query.key, now), now);
         // The dead connection may be an earlier one of this gateway, which is not among the siblings.
         if !self.local.troubles.lost_gateways.is_empty() {

@@ -3,7 +3,7 @@
 //! Replies may arrive before the query for them, and do not show whether they belong to a discovery.
 //! So all are noted for a short time.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use antiphon_wire::{
     Transport,
@@ -23,7 +23,8 @@ const LEAD: Duration = Duration::from_secs(60);
 /// Limits on the requests, and on the senders of all. Beyond either, the next to expire is forgotten.
 const REQUESTS_MAX: usize = 8192;
 const SENDERS_MAX: usize = 1 << 20;
-/// Limit on the senders for one request. The count then proves only the first ones.
+/// The number of senders for one request from which no further ones are noted. The count then proves
+/// only the first ones.
 const SENDERS_OF_ONE_MAX: usize = SENDERS_MAX / 4;
 
 /// The hash of a request id and a return address. A reply with another address would not reach the
@@ -51,8 +52,22 @@ struct Entry {
     began: Duration,
     /// [`Taken::forgotten`] at that time. The removed entry may have been for the same request.
     forgotten: Option<Duration>,
-    seen: BTreeSet<SenderHash>,
-    senders: Senders,
+    /// The senders. Duplicates are removed only when the list has doubled, or is read, because most
+    /// requests are never counted, and a search for each reply is slow.
+    seen: Vec<SenderHash>,
+    /// The length of `seen` after the last removal.
+    distinct: usize,
+}
+
+impl Entry {
+    /// Removes the duplicates, and returns their number.
+    fn remove_duplicates(&mut self) -> usize {
+        let before = self.seen.len();
+        self.seen.sort();
+        self.seen.dedup();
+        self.distinct = self.seen.len();
+        before - self.distinct
+    }
 }
 
 /// The senders for one request, and the time in which none of them was forgotten.
@@ -77,12 +92,15 @@ impl Taken {
         self.make_room();
     }
 
-    pub(super) fn read(&self, key: ReplyKey, now: Duration) -> Reading {
-        let Some(entry) = self.requests.get(&key, now) else { return Reading::default() };
+    pub(super) fn read(&mut self, key: ReplyKey, now: Duration) -> Reading {
+        self.expire(now);
+        let Some(entry) = self.requests.get_mut(&key) else { return Reading::default() };
+        self.senders -= entry.remove_duplicates();
+        let senders = entry.seen.iter().copied().fold(Senders::default(), Senders::with);
         let longest = now.saturating_sub(entry.began) + LEAD;
         let remembered_for =
             entry.forgotten.map_or(longest, |at| now.saturating_sub(at).min(longest));
-        Reading { senders: entry.senders, remembered_for }
+        Reading { senders, remembered_for }
     }
 
     pub(super) fn expire(&mut self, now: Duration) {
@@ -96,22 +114,19 @@ impl Taken {
             self.requests.insert(key, self.new_entry(now), now + KEEP);
         }
         if let Some(entry) = self.requests.get_mut(&key)
-            && entry.seen.len() < SENDERS_OF_ONE_MAX
-            && entry.seen.insert(sender)
+            && entry.distinct < SENDERS_OF_ONE_MAX
         {
-            entry.senders = entry.senders.with(sender);
+            entry.seen.push(sender);
             self.senders += 1;
+            if entry.seen.len() >= entry.distinct * 2 {
+                self.senders -= entry.remove_duplicates();
+            }
         }
         self.make_room();
     }
 
     fn new_entry(&self, now: Duration) -> Entry {
-        Entry {
-            began: now,
-            forgotten: self.forgotten,
-            seen: BTreeSet::new(),
-            senders: Senders::default(),
-        }
+        Entry { began: now, forgotten: self.forgotten, seen: Vec::new(), distinct: 0 }
     }
 
     fn make_room(&mut self) {
@@ -141,6 +156,16 @@ mod tests {
             taken.add_sender(ReplyKey::new("id", address), SenderHash::of(node), SECOND);
         }
         assert_eq!(taken.read(ReplyKey::new("id", "a"), SECOND).senders.nodes, 2);
+    }
+
+    #[test]
+    fn node_that_answers_without_end_takes_no_room() {
+        let mut taken = Taken::default();
+        for node in (0..10).chain([0; 1005]) {
+            taken.add_sender(ReplyKey::new("id", "a"), SenderHash::of(&node.to_string()), SECOND);
+            assert!(taken.senders < 20);
+        }
+        assert_eq!(taken.read(ReplyKey::new("id", "a"), SECOND).senders.nodes, 10);
     }
 
     #[test]
