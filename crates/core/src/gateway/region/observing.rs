@@ -74,15 +74,12 @@ impl Gateway {
         !self.may_deliver() && self.adverts.database().topologies().any(forwards)
     }
 
-    /// Returns true if a sibling is meant to forward a collective, even if it has died. An order to
-    /// observe is newer than the last offer of such a sibling.
+    /// Returns true if a sibling is meant to forward a collective, even if it has died or stopped. An
+    /// order to observe is newer than the last offer of such a sibling.
     pub(crate) fn leaves_to_sibling(&self, collective: &Collective) -> bool {
         let database = self.adverts.database();
         let forwards = |gateway: &GatewayId| {
             *gateway != self.me.gateway
-                && database
-                    .topology(gateway)
-                    .is_some_and(|(_, topology)| topology.state.takes_frames())
                 && database
                     .offer(gateway)
                     .is_some_and(|offer| offer.collectives.contains(collective))
