@@ -319,6 +319,7 @@ impl Gateway {
     /// Handles a beacon that looks like a replay, as do all those of a sibling with a wrong clock. Such a
     /// sibling takes answers too, so counts must include it once its link or a ping shows that it runs.
     fn on_unproven_beacon(&mut self, beacon: Beacon) {
+        self.local.connections.forget_earlier_incarnation(&beacon);
         let peer = self.peers.get(&beacon.gateway).filter(|peer| peer.works());
         if peer.is_some_and(|peer| peer.hello().incarnation <= beacon.incarnation) {
             self.local.connections.on_running_member(&beacon.gateway, &self.config, self.now.mono);

@@ -124,6 +124,16 @@ impl Connections {
         is_needed
     }
 
+    /// Forgets which process of a sibling is connected, if a beacon names a later one. Counts would
+    /// otherwise wait for the earlier one.
+    pub(crate) fn forget_earlier_incarnation(&mut self, beacon: &crate::Beacon) {
+        if let Some(watched) = self.watched.get_mut(&beacon.gateway)
+            && watched.incarnation.take_if(|known| *known < beacon.incarnation).is_some()
+        {
+            self.task.wake();
+        }
+    }
+
     /// Counts a sibling as a member of the queue groups, unless it is one already.
     pub(crate) fn on_running_member(
         &mut self,

@@ -147,3 +147,21 @@ fn assert_refused_after(event: Event, refused: u64) {
     let share = Share { gateway: "us-1".to_owned(), senders, refused };
     assert_eq!(ask(&mut bench), (Some(Count::Taken(vec![share])), 0));
 }
+
+#[test]
+fn report_drops_the_incarnation_of_a_sibling_that_restarts_with_a_wrong_clock() {
+    let mut bench = Bench::new();
+    let mut beacon = testing::beacon("eu", "eu-2", bench.now().unix);
+    bench.handle(Event::BeaconHeard(beacon.clone()));
+    beacon.incarnation.0 += 1;
+    beacon.made += Duration::from_secs(3600);
+    bench.handle(Event::BeaconHeard(beacon));
+
+    order(&mut bench, ADDRESS);
+    let due = bench.wait(1);
+
+    let reports = sent(&bench.pass(&due));
+    let [CountBody::Report(report)] = &reports[..] else { panic!("{reports:?}") };
+    let present = report.siblings.iter().filter(|sibling| sibling.absent_for.is_none());
+    assert_eq!(Vec::from_iter(present.map(|sibling| sibling.incarnation)), [None]);
+}
