@@ -159,8 +159,8 @@ impl Beacons {
     }
 
     fn publish(&mut self, mut beacon: Beacon, config: &Config, now: Duration) -> Action {
-        // After the clock was set back a little, siblings would take our beacons for replays.
-        if beacon.made < self.made && self.made - beacon.made < SKEW_MAX {
+        // Siblings would take a beacon for a replay if the clock has not advanced, or was set back a little.
+        if beacon.made <= self.made && self.made - beacon.made < SKEW_MAX {
             beacon.made = self.made + Duration::from_millis(1);
         }
         self.made = beacon.made;
@@ -170,6 +170,14 @@ impl Beacons {
         let subject =
             format!("antiphon.beacon.{}.{}.{}", config.fabric, beacon.region, beacon.gateway);
         Action::PublishBeacon { subject, beacon }
+    }
+
+    /// Publishes a beacon out of turn, which does not delay the next one.
+    fn publish_extra(&mut self, beacon: Beacon, config: &Config, now: Duration) -> Action {
+        let regular = self.last.map_or(Duration::ZERO, |(at, _)| at);
+        let action = self.publish(beacon, config, now);
+        self.last = self.last.map(|(_, forwards)| (regular, forwards));
+        action
     }
 
     /// Brings our next beacon forward if this gateway has begun or ceased to forward, because
@@ -340,15 +348,28 @@ impl Gateway {
         }
     }
 
+    /// Announces that this gateway is about to join the queue groups. If it dies right after that, its
+    /// siblings then know that its connection swallows replies.
+    pub(crate) fn announce_join(&mut self) {
+        let beacon = Beacon { joined: true, regions: 0, ..self.beacon() };
+        self.actions.push(self.local.beacons.publish_extra(beacon, &self.config, self.now.mono));
+    }
+
     pub(crate) fn beacon(&self) -> Beacon {
+        let groups = &self.local.queue_groups;
+        let is_joining = groups.is_wanted() && !groups.is_joined();
         Beacon {
             region: self.me.region.clone(),
             gateway: self.me.gateway.clone(),
             incarnation: self.me.incarnation,
             state: self.state,
-            joined: self.local.queue_groups.is_joined(),
+            joined: groups.is_wanted(),
             // Siblings leave their queue groups in favour of a gateway with routes.
-            regions: if self.carries_nothing() { 0 } else { self.reachable_regions() },
+            regions: if is_joining || self.carries_nothing() {
+                0
+            } else {
+                self.reachable_regions()
+            },
             made: self.now.unix,
         }
     }

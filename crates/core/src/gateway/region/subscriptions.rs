@@ -131,6 +131,9 @@ impl Gateway {
         if !wanted && inside {
             self.actions.extend(unsubscribe(self.local.queue_groups.leave()));
         } else if wanted && (inside || self.local.queue_groups.is_apart()) {
+            if !inside {
+                self.announce_join();
+            }
             self.local.queue_groups.enter();
             self.update_intakes();
         }

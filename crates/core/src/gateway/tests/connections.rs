@@ -89,3 +89,12 @@ fn lost_reader_is_a_fault_for_as_long_as_the_broker_holds_it() {
     bench.handle(Event::BrokerPing(BrokerPing::NoSubscriber(me.clone())));
     assert!(!is_lost(&bench) && !bench.gateway.seeks_own_connection());
 }
+
+#[test]
+fn gateway_announces_its_join_before_it_subscribes() {
+    let mut bench = Bench::unlinked(config("eu", "eu-1"));
+    let actions = Vec::from_iter((0..60).flat_map(|_| bench.wait(1)));
+    let is_join = |action: &Action| matches!(action, Action::Subscribe { group: Some(_), .. });
+    let join = actions.iter().position(is_join).unwrap();
+    assert!(matches!(&actions[join - 1], Action::PublishBeacon { beacon, .. } if beacon.joined));
+}
