@@ -103,10 +103,11 @@ impl Queues {
     /// compressing it, and a gateway that is behind needs that time to read its broker. While spare
     /// memory lasts, nothing is compressed, and there is time for both.
     pub(crate) fn prefers_storing(&self) -> bool {
-        let nearly_full = self.spare_bytes + self.bytes_max / 4 * 3;
-        self.lag != Lag::None
-            && self.sizes.values().sum::<u64>() >= self.spare_bytes
-            && self.sizes().all(|(_, size)| size < nearly_full)
+        let has_room = |(region, size): (&RegionId, u64)| {
+            size.checked_sub(self.bytes_max / 4 * 3)
+                .is_none_or(|beyond| beyond < self.spare_for(region))
+        };
+        self.lag != Lag::None && self.is_memory_short() && self.sizes().all(has_room)
     }
 
     /// Adds a frame, and returns the frames that have to be dropped to stay within the limit. The
@@ -118,9 +119,7 @@ impl Queues {
             Lag::Behind => self.backlog_bytes_min(),
             Lag::None | Lag::Overloaded => self.bytes_max / 2,
         };
-        let plain_bytes = self.size(&region) + queued.size();
-        let spare_bytes = if plain_bytes > plain_bytes_max { self.spare_for(&region) } else { 0 };
-        if plain_bytes > plain_bytes_max + spare_bytes {
+        if self.size(&region) + queued.size() > plain_bytes_max && self.is_memory_short() {
             // A frame that is routed again may be compressed already. Dropping it would save no time.
             let lacks_time = self.lag == Lag::Overloaded && queued.is_compressible();
             if lacks_time && self.extends_long_backlog_of_replies(&lane, &queued) {
@@ -133,7 +132,7 @@ impl Queues {
         }
         let size = self.sizes.entry(region.clone()).or_default();
         *size += queued.size();
-        let full = (size.saturating_sub(spare_bytes) > self.bytes_max).then(|| region.clone());
+        let full = (*size > self.bytes_max && self.is_over_limit(&region)).then(|| region.clone());
         let lanes = self.lanes.entry(lane).or_default();
         lanes.by_region.entry(region).or_default().push(queued);
         lanes.len += 1;
@@ -181,10 +180,9 @@ impl Queues {
             return;
         }
         self.expire(now, discarded);
-        let backlogs = self.sizes().filter(|(region, size)| {
-            let beyond = size.saturating_sub(self.backlog_bytes_min());
-            beyond > 0 && beyond > self.spare_for(region)
-        });
+        let is_memory_short = self.is_memory_short();
+        let backlogs =
+            self.sizes().filter(|(_, size)| is_memory_short && *size > self.backlog_bytes_min());
         let backlogs: Vec<_> = backlogs.map(|(region, _)| region.clone()).collect();
         for region in &backlogs {
             let has_waited = |queued: &Queued| queued.since + COMPRESS_AFTER <= now;
@@ -240,6 +238,15 @@ impl Queues {
         oldest.map_or(Duration::ZERO, |since| now.saturating_sub(since))
     }
 
+    /// Returns true if all queues together fill the spare memory, so that backlogs are compressed.
+    fn is_memory_short(&self) -> bool {
+        self.sizes.values().sum::<u64>() >= self.spare_bytes
+    }
+
+    fn is_over_limit(&self, region: &RegionId) -> bool {
+        self.size(region).saturating_sub(self.spare_for(region)) > self.bytes_max
+    }
+
     /// Returns the spare bytes that other regions do not use.
     fn spare_for(&self, region: &RegionId) -> u64 {
         let others = self.sizes().filter(|(other, _)| *other != region);
@@ -275,8 +282,7 @@ impl Queues {
             self.expire(now, &mut discarded);
             self.compress(region, self.bytes_max, |_| true);
         }
-        let spare_bytes = self.spare_for(region);
-        while self.size(region).saturating_sub(spare_bytes) > self.bytes_max
+        while self.is_over_limit(region)
             && let Some(queued) = self.pop_last(region)
         {
             discarded.push((queued, DropReason::QueueFull));

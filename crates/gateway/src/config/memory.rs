@@ -1,6 +1,7 @@
 //! The default limits that follow the memory of the machine or container.
 //!
-//! Together they take less than half of it, because the broker is often on the same machine.
+//! Together they take less than half of it, because each region also has a queue of its own, and the broker
+//! is often on the same machine.
 
 /// The largest default limit for messages from the broker that wait in the gateway, in bytes.
 const INTAKE_BYTES_MAX: u64 = 256 << 20;

@@ -188,9 +188,9 @@ fn backlog_is_not_compressed_while_spare_memory_lasts() {
     let mut queues = Queues::new(BYTES_MAX);
     queues.set_spare(3 * BYTES_MAX);
     let reply = || queued("a", 1, vec![0; LARGE].into());
-    (0..10).for_each(|_| assert_eq!(push(&mut queues, over("p"), reply(), 0), []));
+    (0..8).for_each(|_| assert_eq!(push(&mut queues, over("p"), reply(), 0), []));
     queues.sweep(COMPRESS_AFTER, &mut Vec::new());
-    assert_eq!(queues.size(&"a".parse().unwrap()), 10 * reply().weight);
+    assert_eq!(queues.size(&"a".parse().unwrap()), 8 * reply().weight);
 
     (0..100).for_each(|_| assert_eq!(push(&mut queues, over("p"), reply(), 1), []));
     assert!(queues.size(&"a".parse().unwrap()) <= 4 * BYTES_MAX);
@@ -214,4 +214,15 @@ fn gateway_that_is_behind_sends_at_full_speed_while_spare_memory_lasts() {
         assert_eq!(push(&mut queues, over("p"), large("a", 1), 0), []);
         assert_eq!(queues.prefers_storing(), prefers_storing);
     }
+}
+
+#[test]
+fn small_backlogs_are_compressed_if_they_fill_the_spare_memory_together() {
+    let mut queues = Queues::new(BYTES_MAX);
+    queues.set_spare(BYTES_MAX);
+    for to in ["a", "b", "c", "d", "e"] {
+        push(&mut queues, over("p"), queued(to, 1, vec![0; LARGE].into()), 0);
+    }
+    queues.sweep(COMPRESS_AFTER, &mut Vec::new());
+    assert!(queues.sizes().all(|(_, size)| size < 1000));
 }
