@@ -7,7 +7,7 @@ use std::{
 };
 
 use antiphon_core::{
-    Config, CopiedBuckets, GatewayId, NodeEventsConfig, Priority, Reach, RegionId,
+    Config, CopiedBuckets, GatewayId, NodeEventsConfig, Priority, QueueView, Reach, RegionId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -98,13 +98,27 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Returns the most bytes of this priority that may wait for one region.
+    /// Returns the size to which one of a gateway's queues may grow, while the others keep theirs.
     #[must_use]
-    pub fn queue_limit(&self, priority: Priority) -> u64 {
-        let spare = self.queue_spare_bytes.filter(|_| priority == Priority::Message);
-        priority
-            .queue_bytes_max(self.queue_bytes_max)
-            .saturating_add(spare.map_or(0, NonZeroU64::get))
+    pub fn queue_limit(&self, queue: &QueueView, all: &[QueueView]) -> u64 {
+        if queue.priority != Priority::Message {
+            return queue.priority.queue_bytes_max(self.queue_bytes_max);
+        }
+        self.message_limit_beside(all.iter().filter(|other| other.region != queue.region))
+    }
+
+    /// Returns the size to which the longest queue of requests and answers may grow.
+    #[must_use]
+    pub fn longest_queue_limit(&self, all: &[QueueView]) -> u64 {
+        let messages = all.iter().filter(|queue| queue.priority == Priority::Message);
+        let longest = messages.max_by_key(|queue| queue.bytes).map(|queue| &queue.region);
+        self.message_limit_beside(all.iter().filter(|other| Some(&other.region) != longest))
+    }
+
+    fn message_limit_beside<'a>(&self, others: impl Iterator<Item = &'a QueueView>) -> u64 {
+        let spare = self.queue_spare_bytes.map_or(0, NonZeroU64::get);
+        let used = others.map(|other| other.bytes.saturating_sub(self.queue_bytes_max));
+        self.queue_bytes_max.saturating_add(used.fold(spare, u64::saturating_sub))
     }
 }
 
@@ -141,5 +155,27 @@ fn joined(regions: Option<&BTreeSet<RegionId>>) -> String {
         None => "all".to_owned(),
         Some(regions) if regions.is_empty() => "none".to_owned(),
         Some(regions) => regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", "),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn queue_limit_leaves_out_the_spare_memory_that_other_regions_use() {
+        let settings = Settings {
+            queue_bytes_max: 64,
+            queue_spare_bytes: NonZeroU64::new(448),
+            ..Settings::default()
+        };
+        let queues = [("us", 300), ("ap", 164)].map(|(region, bytes)| QueueView {
+            region: region.parse().unwrap(),
+            priority: Priority::Message,
+            bytes,
+        });
+        assert_eq!(settings.queue_limit(&queues[1], &queues), 276);
+        assert_eq!(settings.longest_queue_limit(&queues), 412);
+        assert_eq!(settings.longest_queue_limit(&[]), 512);
     }
 }

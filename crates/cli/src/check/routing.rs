@@ -88,11 +88,11 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "Messages pile up for a region that cannot be reached or is slower than the \
                   traffic for it. When the queue is full, messages are dropped as queue-full. \
                   Other regions are not affected. Events and registration data have queues of \
-                  their own, each with a quarter of the limit.",
+                  their own, each with a quarter of queue_bytes.",
         next: Advice::run_and(
             "antiphon routes",
             " ",
-            "shows what waits; raise [limits] queue_bytes if the region is only slow",
+            "shows what waits; set [limits] queue_bytes above that limit if the region is only slow",
         ),
         test: Test::Running(queues),
     },
@@ -232,12 +232,14 @@ fn queues(evidence: &Evidence) -> Outcome {
         .reports()
         .flat_map(|report| report.core.queues.iter().map(move |queue| (report, queue)));
     let findings = queues.clone().filter_map(|(report, queue)| {
-        let bound = report.daemon.settings.queue_limit(queue.priority);
+        let bound = report.daemon.settings.queue_limit(queue, &report.core.queues);
         let share = percent(queue.bytes, bound).filter(|share| *share >= QUEUE_WARNING)?;
         let (us, them, bytes) = (&report.core.gateway, &queue.region, human::bytes(queue.bytes));
         let what = queue.priority.label();
-        let text =
-            format!("{bytes} of {what} wait at {us} for region {them}, {share}% of the limit");
+        let bound = human::bytes(bound);
+        let text = format!(
+            "{bytes} of {what} wait at {us} for region {them}, {share}% of the limit of {bound}"
+        );
         Some(match share {
             QUEUE_PROBLEM.. => Finding::problem(text),
             _ => Finding::warning(text),

@@ -29,6 +29,6 @@ pub(super) fn show(page: &mut Page, report: &Report) {
     page.single(
         "queue_limit_bytes",
         help,
-        settings.queue_limit(antiphon_core::Priority::Message) as f64,
+        settings.longest_queue_limit(&report.core.queues) as f64,
     );
 }
