@@ -126,6 +126,11 @@ impl Pool {
     fn on_order(&mut self, order: Order) {
         match order {
             Order::Open(presence) => {
+                // The server may have refused nothing but these subjects.
+                if self.presence.is_some() && presence.is_none() {
+                    self.leave_all();
+                    self.paused_until = None;
+                }
                 self.is_open = true;
                 self.presence = presence;
             }
@@ -154,7 +159,7 @@ impl Pool {
         let dialled = match dialled {
             Ok(dialled) => dialled,
             // The server is busy, so the other readers are needed all the more.
-            Err(DialError::Timeout) => return self.pause(REPLACE_AFTER),
+            Err(DialError::Timeout | DialError::NoGreeting) => return self.pause(REPLACE_AFTER),
             Err(error) => return self.on_refused(&with_sources(&error)),
         };
         self.last_number += 1;

@@ -80,6 +80,7 @@ impl Shell {
             );
             self.state.troubles.are_pings_denied = true;
             self.broker.submit(BrokerCommand::Unsubscribe { id });
+            self.hide_readers();
         }
     }
 

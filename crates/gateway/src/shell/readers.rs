@@ -48,9 +48,19 @@ impl Shell {
         }
     }
 
+    /// Keeps new readers from subscribing to pings, because the broker would refuse them.
+    pub(super) fn hide_readers(&mut self) {
+        if self.state.readers.is_open {
+            self.broker.readers.open(None);
+        }
+    }
+
     pub(super) fn on_reader_lost(&mut self, number: u64, reason: &str) {
-        tracing::warn!(reason, "a broker connection for answers was lost");
         let lost = &mut self.state.readers.lost;
+        // Readers are usually lost together.
+        if lost.is_empty() {
+            tracing::warn!(reason, "a broker connection for answers was lost");
+        }
         if lost.len() == LOST_MAX {
             lost.pop_front();
         }
