@@ -26,6 +26,7 @@ fn write_server_conf(server: &NatsServer, puppet: &StandIn, more: &str) -> PathB
     std::fs::write(agents.join("bolt_tasks.rb"), "module MCollective; end\n").unwrap();
     write_program(&server.file("shim"), SHIM);
     std::fs::write(server.file("shim.cfg"), "").unwrap();
+    std::fs::write(server.file("classes.txt"), "").unwrap();
     let both = [server.file("ca.pem"), vectors::key("ca.pem")];
     let both = both.map(|path| std::fs::read_to_string(path).unwrap());
     std::fs::write(server.file("cas.pem"), both.concat()).unwrap();
@@ -33,6 +34,7 @@ fn write_server_conf(server: &NatsServer, puppet: &StandIn, more: &str) -> PathB
         "identity = {N1}\n\
          collectives = mcollective\n\
          rpcauthorization = false\n\
+         classesfile = {classes}\n\
          rpcaudit = true\n\
          plugin.rpcaudit.logfile = {audit}\n\
          plugin.choria.use_srv = false\n\
@@ -50,6 +52,7 @@ fn write_server_conf(server: &NatsServer, puppet: &StandIn, more: &str) -> PathB
          {more}\n",
         audit = file("audit.log"),
         broker = server.url(),
+        classes = file("classes.txt"),
         port = puppet.url.rsplit(':').next().unwrap(),
         lib = file("lib"),
         shim = file("shim"),
