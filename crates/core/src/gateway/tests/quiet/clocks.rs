@@ -123,5 +123,5 @@ fn beacons_keep_their_order_when_clock_is_set_back_a_little() {
         _ => None,
     });
     let dates: Vec<_> = dates.collect();
-    assert!(dates.len() == 2 && dates[0] < dates[1], "{dates:?}");
+    assert!(dates.len() == 3 && dates.is_sorted_by(|first, next| first < next), "{dates:?}");
 }
