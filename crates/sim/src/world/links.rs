@@ -201,11 +201,13 @@ impl World {
         let end = standing.end(side);
         let (slot, generation) = (end.slot, end.generation);
         if !end.open {
-            // The operating system answers for a process that has closed the connection.
+            // The operating system answers for a process that has closed the connection. That does not
+            // overtake its last messages, because a gateway waits until the peer has read them.
+            let after_all = end.lane(Connection::Control).last_arrival;
             let latency = self.network.path(slot, from).latency_min;
             let reset = QueuedEvent::LinkEnds { link, side: 1 - side, reason: "reset by the peer" };
             if self.network.path(slot, from).flow == Flow::Open && !self.process(slot).powered_off {
-                self.after(latency, reset);
+                self.queue.add(after_all.max(self.now + latency), reset);
             }
             return;
         }
