@@ -7,7 +7,7 @@
 const INTAKE_BYTES_MAX: u64 = 256 << 20;
 /// The most that all queues may hold beyond their own limits, in bytes. A gateway with a full intake and
 /// one full queue then stays below 1 GiB.
-const QUEUE_SPARE_BYTES_MAX: u64 = 448 << 20;
+const QUEUE_SPARE_BYTES_MAX: u64 = 512 << 20;
 /// The most that all peers may send beyond their own windows, in bytes.
 const WINDOW_SPARE_BYTES_MAX: u64 = 48 << 20;
 
@@ -40,7 +40,7 @@ mod tests {
     #[test]
     fn defaults_follow_the_memory_up_to_a_limit() {
         for (memory, intake, queue, window) in
-            [(512, 128, 64, 16), (65_536, 256, 448, 48), (0, 256, 0, 0)]
+            [(512, 128, 64, 16), (65_536, 256, 512, 48), (0, 256, 0, 0)]
         {
             let expected = MemoryDefaults {
                 intake_bytes: intake << 20,
