@@ -131,7 +131,7 @@ fn all() -> Vec<Known> {
         SkipsANumber, 1, "behaviour";
         AcceptsOldAdverts, 1, "liveness";
         ResendsInANewEpoch, 1, "no-loop";
-        ForgetsVisited, 34, "no-loop";
+        ForgetsVisited, 47, "no-loop";
         TellsLies, 9, "truthful";
         NeverRejoins, 11, "liveness";
         RepublishesOnReconnect, 1, "at-most-once";
