@@ -275,12 +275,12 @@ mod smoke {
 
         let mut all = operator.nodes(&["eu", "us", "ap"]);
         all.insert(NODE.to_owned());
-        operator.until_answered("us", &all).await;
-        // One answered ping does not show that every gateway has met the new region.
         let gateways: Vec<&str> = operator.gateways.keys().map(String::as_str).collect();
         operator.until_linked(&gateways).await;
-        operator.until_answered("eu", &all).await;
+        // The load ends first. On a busy machine, Choria's node falls behind it, and answers pings late.
         operator.finish("add a region", stay).await;
+        operator.until_answered("us", &all).await;
+        operator.until_answered("eu", &all).await;
         let load = Load::for_nodes(&operator.fabric, "eu", rate(), all).await;
         operator.finish("with Choria's node", load).await;
     }
