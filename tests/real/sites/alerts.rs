@@ -85,10 +85,13 @@ async fn alerts_name_a_lost_region_while_a_site_is_away() {
     honouring.until_alert("AntiphonNoSpare", &["dc"]).await;
     honouring.until_alert("AntiphonLabelsRenamed", &[]).await;
 
-    // A site with a copy of the hub's settings takes the hub for its own site.
+    // A site with a copy of the hub's settings takes the hub for its own site, unless it declares its role.
     star.edit("shop-18-1", |file| {
         file.extend("[spokes]\nregions = ['dc']\naway = '3d'".parse::<toml::Table>().unwrap());
     });
+    let (code, printed) = star.run("shop-18-1", "antiphon gateway reload").await;
+    assert!(code == 64 && printed.contains("a site cannot be a hub"), "{printed}");
+    star.edit("shop-18-1", |file| file["link"]["site"] = false.into());
     assert_eq!(star.run("shop-18-1", "antiphon gateway reload").await.0, 0);
     star.gateways.get_mut(HUBS[0]).unwrap().kill();
     honouring.until("antiphon_region_away{region='dc'}", "region", &["dc"]).await;
