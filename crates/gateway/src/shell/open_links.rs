@@ -7,7 +7,7 @@
 //!
 //! A message from the peer about its renewal would be faster, but it would be one more message that
 //! can be lost or forged. Cost: reports may show a peer's certificate of a year for months after
-//! its renewal. Nothing depends on that.
+//! its renewal. If the new one is revoked, the peer's adverts show that.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -131,6 +131,20 @@ impl OpenLinks {
         self.review_deadline();
     }
 
+    /// Closes the links that this gateway has dialled to these peers, unless it can replace them within
+    /// [`GRACE`]. Such a link may rest on a certificate from before the one that is no longer trusted.
+    pub(super) fn demand_handshakes(&mut self, gateways: &[GatewayId], now: Duration) {
+        for peer in self.links.values_mut().filter(|peer| peer.dialled) {
+            if let Some(end) = peer.end
+                && gateways.contains(&peer.hello.gateway)
+            {
+                peer.renewal = Some(now);
+                peer.end = Some(end.min(now + GRACE));
+            }
+        }
+        self.review_deadline();
+    }
+
     /// Returns when the next link needs an action, since 1970-01-01 UTC.
     pub(super) fn next_deadline(&self) -> Option<Duration> {
         self.next_deadline
@@ -243,6 +257,16 @@ mod tests {
         assert!(renewed(&mut links, HOUR - MARGIN + PAUSE), "again while the old one is up");
         assert!(!renewed(&mut links, HOUR - MARGIN + PAUSE * 3 - TICK), "after twice as long");
         assert!(renewed(&mut links, HOUR - MARGIN + PAUSE * 3));
+    }
+
+    #[test]
+    fn link_to_a_distrusted_peer_ends_unless_a_new_handshake_succeeds() {
+        let mut links = links(true, Duration::ZERO, HOUR);
+        links.demand_handshakes(&["us-2".parse().unwrap()], TICK);
+        assert!(!renewed(&mut links, TICK));
+        links.demand_handshakes(&["us-1".parse().unwrap()], TICK);
+        assert!(renewed(&mut links, TICK));
+        assert_eq!(links.due(TICK + GRACE).close, [LinkId(1)]);
     }
 
     /// Returns the remaining part of the lifetime at each replacement of a link, if the peer

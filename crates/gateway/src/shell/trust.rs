@@ -208,6 +208,7 @@ impl Shell {
             self.state.troubles.gone(gateway);
         }
         if !gateways.is_empty() {
+            self.state.open_links.demand_handshakes(&gateways, self.clock.now().unix);
             self.drive(Event::Distrusted { gateways });
         }
     }
