@@ -4,7 +4,7 @@ certManagerIssuer: vault-issuer
 exposure:
   type: NodePort
   hosts: edge.eu.example.net
-  nodePorts: [30740, 30741]
+  nodePorts: [30742, 30743]
 peers:
   us: ["edge.us.example.net:31740", "edge.us.example.net:31741"]
   ap: [broker.ap.example.net]
