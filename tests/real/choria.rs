@@ -18,10 +18,7 @@ use antiphon_lab::{pki::Profile, process::Process, wait};
 use antiphon_tests::{Fabric, Load, Peer, pong, run, vector};
 use tokio::time::Instant;
 
-use crate::real::{
-    buckets, events,
-    regions::{Operator, rate},
-};
+use crate::real::{buckets, events, regions::Operator};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// The region with Choria's tools.
@@ -261,6 +258,10 @@ async fn choria_shows_starts_stops_and_states_of_all_regions_once() {
 mod smoke {
     use super::*;
 
+    /// The requests a second that Choria's node gets. It holds some twenty, and drops further ones
+    /// (`QueueSubscribe` in go-choria's `choria/connection.go`).
+    const NODE_RATE: u32 = 4;
+
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs Choria's commands: make test-choria"]
     async fn choria_node_of_a_new_region_answers_callers_of_other_cas() {
@@ -281,7 +282,7 @@ mod smoke {
         operator.finish("add a region", stay).await;
         operator.until_answered("us", &all).await;
         operator.until_answered("eu", &all).await;
-        let load = Load::for_nodes(&operator.fabric, "eu", rate(), all).await;
+        let load = Load::for_nodes(&operator.fabric, "eu", NODE_RATE, all).await;
         operator.finish("with Choria's node", load).await;
     }
 }

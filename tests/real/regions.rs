@@ -14,7 +14,7 @@ use antiphon_wire::Transport;
 use tokio::time::Instant;
 
 use self::operator::{BROADCAST, PATIENCE};
-pub(crate) use self::operator::{Operator, rate};
+pub(crate) use self::operator::Operator;
 
 const STAYING: [&str; 4] = ["eu-1", "eu-2", "us-1", "us-2"];
 const ALL: [&str; 6] = ["eu-1", "eu-2", "us-1", "us-2", "ap-1", "ap-2"];

@@ -33,7 +33,7 @@ const HOSTS: [&str; 8] = ["eu-1", "eu-2", "us-1", "us-2", "us-3", "us-4", "ap-1"
 static NEXT: AtomicU64 = AtomicU64::new(1);
 
 /// Returns the number of requests a second: 100, or `$RATE` on a machine that cannot sign so many.
-pub(crate) fn rate() -> u32 {
+fn rate() -> u32 {
     std::env::var("RATE").map_or(100, |rate| rate.parse().expect("RATE is a number"))
 }
 
