@@ -195,7 +195,7 @@ impl Gateway {
     }
 
     /// Estimates the round trip to the farthest gateway of a region.
-    fn round_trip_to(&self, region: &RegionId) -> Duration {
+    pub(crate) fn round_trip_to(&self, region: &RegionId) -> Duration {
         let table = self.fabric.routes.peek(self.region());
         let trips = self.adverts.database().gateways_of(region).filter_map(|gateway| {
             let route = table?.gateway(gateway).filter(|route| !route.is_suspect())?;

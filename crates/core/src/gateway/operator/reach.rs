@@ -19,8 +19,8 @@ use crate::{
     model::policy::{Action, CallerProof, Direction, Effect, PolicyRequest, Verdict},
 };
 
-/// Round trips of the slowest link for which a client waits for receipts. A request may cross several
-/// links, and TCP may have to repeat it.
+/// Round trips of the slowest link or route for which a client waits for receipts, because TCP may have
+/// to repeat the request.
 const RECEIPT_TRIPS: u32 = 8;
 
 impl Gateway {
@@ -328,7 +328,11 @@ impl Answering<'_> {
 
     fn receipt_wait(&self) -> Duration {
         let Gateway { peers, config, .. } = self.gateway;
-        let slowest = peers.values().filter_map(|peer| peer.line().rtt()).max();
+        let links = peers.values().filter_map(|peer| peer.line().rtt());
+        // The links of a site show nothing of the lines beyond its hub.
+        let routes =
+            self.evidence.deliveries.keys().map(|region| self.gateway.round_trip_to(region));
+        let slowest = links.chain(routes).max();
         config.periods.hold + slowest.unwrap_or_default() * RECEIPT_TRIPS
     }
 }
