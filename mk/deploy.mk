@@ -25,7 +25,7 @@ test-kubernetes: ## package: Validate the rendered charts with a real Kubernetes
 	DEPLOY_TOOLS="$$(.ci/deploy-tools)" && export DEPLOY_TOOLS && CLUSTER_TOOLS="$$(.ci/cluster-tools)" && export CLUSTER_TOOLS \
 	  && "$$DEPLOY_TOOLS/bin/python" -B tests/deploy/kubernetes.py
 
-# Containers need root, and all steps take 12 minutes. The image has the same
+# Containers need root, and all steps take 17 minutes. The image has the same
 # files as that of a release.
 test-cluster: ## package: Run two regions on a local Kubernetes through an operator's usual tasks and faults (root)
 	@[ "$$(id -u)" = 0 ] || { echo "skipped: containers need root"; exit 77; }
