@@ -13,8 +13,8 @@ use antiphon_tests::{Caller, Peer, run};
 use antiphon_wire::Transport;
 use tokio::time::Instant;
 
-use self::operator::{BROADCAST, PATIENCE};
 pub(crate) use self::operator::Operator;
+use self::operator::{BROADCAST, PATIENCE};
 
 const STAYING: [&str; 4] = ["eu-1", "eu-2", "us-1", "us-2"];
 const ALL: [&str; 6] = ["eu-1", "eu-2", "us-1", "us-2", "ap-1", "ap-2"];
