@@ -68,6 +68,16 @@ pub(super) struct DueActions {
     pub(super) close: Vec<LinkId>,
 }
 
+impl OpenLink {
+    /// Ends the link within [`GRACE`], unless the gateway that dialled replaces it.
+    fn demand_handshake(&mut self, now: Duration) {
+        if let Some(end) = self.end {
+            self.renewal = self.dialled.then_some(now);
+            self.end = Some(end.min(now + GRACE));
+        }
+    }
+}
+
 impl OpenLinks {
     /// Adds a link that came up at `now`.
     pub(super) fn add(
@@ -135,11 +145,8 @@ impl OpenLinks {
     /// [`GRACE`]. Such a link may rest on a certificate from before the one that is no longer trusted.
     pub(super) fn demand_handshakes(&mut self, gateways: &[GatewayId], now: Duration) {
         for peer in self.links.values_mut().filter(|peer| peer.dialled) {
-            if let Some(end) = peer.end
-                && gateways.contains(&peer.hello.gateway)
-            {
-                peer.renewal = Some(now);
-                peer.end = Some(end.min(now + GRACE));
+            if gateways.contains(&peer.hello.gateway) {
+                peer.demand_handshake(now);
             }
         }
         self.review_deadline();
@@ -191,7 +198,9 @@ impl OpenLinks {
     ) -> Vec<(LinkId, GatewayId, E)> {
         let mut untrusted = Vec::new();
         for (link, peer) in &mut self.links {
-            let Some(end) = peer.end else { continue };
+            if peer.end.is_none() {
+                continue;
+            }
             let mut chains = peer.certificates.chains.iter();
             let refused = chains.find_map(|chain| verify(&peer.hello, chain).err());
             let Some(error) = refused else { continue };
@@ -199,8 +208,7 @@ impl OpenLinks {
                 (peer.end, peer.renewal) = (None, None);
                 untrusted.push((*link, peer.hello.gateway.clone(), error));
             } else {
-                peer.renewal = peer.dialled.then_some(now);
-                peer.end = Some(end.min(now + GRACE));
+                peer.demand_handshake(now);
             }
         }
         self.review_deadline();
