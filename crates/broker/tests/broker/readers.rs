@@ -25,6 +25,10 @@ async fn member(config: BrokerConfig) -> (Client, SubscriptionId) {
     (client, id)
 }
 
+fn with_tls(server: &NatsServer, tls: TlsOptions) -> BrokerConfig {
+    BrokerConfig { tls: Some(tls), ..config(&[format!("tls://localhost:{}", server.port())]) }
+}
+
 fn monitors(server: &NatsServer) -> Monitors {
     Monitors::new(vec![server.monitor().parse().unwrap()], None)
 }
@@ -135,13 +139,10 @@ async fn readers_come_and_go_without_loss() {
 async fn renewal_replaces_all_readers_without_loss() {
     let pki = Pki::new();
     let server = NatsServer::start(&pki.server_section("localhost")).await;
-    let with = |tls| BrokerConfig {
-        tls: Some(tls),
-        ..config(&[format!("tls://localhost:{}", server.port())])
-    };
-    let mut publisher = Client::connect(with(TlsOptions::fixed(pki.client("node")))).await;
+    let mut publisher =
+        Client::connect(with_tls(&server, TlsOptions::fixed(pki.client("node")))).await;
     let (renew, renewed) = watch::channel(pki.client("gw"));
-    let (mut client, _) = member(with(TlsOptions::renewed(renewed))).await;
+    let (mut client, _) = member(with_tls(&server, TlsOptions::renewed(renewed))).await;
     let before = open(&mut client, &server).await;
 
     renew.send(pki.client("gw")).unwrap();
@@ -154,13 +155,10 @@ async fn renewal_replaces_all_readers_without_loss() {
 async fn barrier_covers_the_messages_of_connections_that_are_taking_over() {
     let pki = Pki::new();
     let server = NatsServer::start(&pki.server_section("localhost")).await;
-    let with = |tls| BrokerConfig {
-        tls: Some(tls),
-        ..config(&[format!("tls://localhost:{}", server.port())])
-    };
-    let mut publisher = Client::connect(with(TlsOptions::fixed(pki.client("node")))).await;
+    let mut publisher =
+        Client::connect(with_tls(&server, TlsOptions::fixed(pki.client("node")))).await;
     let (renew, renewed) = watch::channel(pki.client("gw"));
-    let (mut client, _) = member(with(TlsOptions::renewed(renewed))).await;
+    let (mut client, _) = member(with_tls(&server, TlsOptions::renewed(renewed))).await;
     let before = open(&mut client, &server).await;
     renew.send(pki.client("gw")).unwrap();
     members(&server, |found| found.difference(&before).count() == MEMBERS).await;
