@@ -22,6 +22,9 @@ use crate::{
 /// Round trips of the slowest link or route for which a client waits for receipts, because TCP may have
 /// to repeat the request.
 const RECEIPT_TRIPS: u32 = 8;
+/// Limit on the estimated round trip of a route. The estimate is the route's cost, which is not a time
+/// if it is configured or if a link flaps.
+const ESTIMATED_TRIP_MAX: Duration = Duration::from_secs(3);
 
 impl Gateway {
     /// Answers a client's question. The work grows with the number of gateways, not with that of nodes.
@@ -332,7 +335,7 @@ impl Answering<'_> {
         // The links of a site show nothing of the lines beyond its hub.
         let routes =
             self.evidence.deliveries.keys().map(|region| self.gateway.round_trip_to(region));
-        let slowest = links.chain(routes).max();
+        let slowest = links.chain(routes.map(|trip| trip.min(ESTIMATED_TRIP_MAX))).max();
         config.periods.hold + slowest.unwrap_or_default() * RECEIPT_TRIPS
     }
 }

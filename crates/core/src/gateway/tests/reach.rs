@@ -265,3 +265,18 @@ fn drift_against_a_peer_causes_a_new_advert_for_the_gateways_behind_it() {
         assert_eq!(advertised, expected, "{per_mille}");
     }
 }
+
+#[test]
+fn cost_of_a_route_lengthens_the_wait_for_receipts_within_a_limit() {
+    let wait_ms = |cost| {
+        let mut bench = Bench::unlinked(config("eu", "eu-1"));
+        let mut hub = topology_of("ap-1", "ap", "eu-1");
+        place_of(&mut hub).adjacencies.insert("us-1".parse().unwrap(), cost);
+        let adverts = vec![hub, topology_of("us-1", "us", "ap-1"), offer_of("us-1", "us")];
+        bench.greet_over(LINK, hello("ap", "ap-1", 5), adverts);
+        discover(&mut bench);
+        ask(&bench, &[]).receipt_wait_ms
+    };
+    assert_eq!(wait_ms(2500) - wait_ms(500), 8 * 2000);
+    assert_eq!(wait_ms(1_000_000), 5000 + 8 * 3000);
+}
