@@ -27,6 +27,8 @@ pub(crate) struct Answers {
     latest: BTreeMap<String, Received>,
     /// The latest answers that knew the request. A gateway forgets it when it restarts.
     carriers: BTreeMap<String, Received>,
+    /// The time of the first question whose answer has named each sibling. Limit: [`GATEWAYS_MAX`].
+    named_since: BTreeMap<String, Duration>,
     /// The first question that has asked for counts up to the current end of listening.
     pub(crate) counts_from: usize,
 }
@@ -51,6 +53,11 @@ impl Answers {
             for (name, report) in &mut received.answer.regions {
                 let before = earlier.answer.regions.get(name).map_or(0, |old| old.disconnected);
                 report.disconnected = report.disconnected.max(before);
+            }
+        }
+        for sibling in &received.answer.siblings {
+            if self.named_since.len() < GATEWAYS_MAX {
+                self.named_since.entry(sibling.gateway.clone()).or_insert(received.asked);
             }
         }
         if received.answer.carried > 0 {
@@ -101,6 +108,13 @@ impl Answers {
     /// Returns the siblings that have never answered.
     pub(crate) fn silent_siblings(&self) -> impl Iterator<Item = &Sibling> {
         self.siblings().filter(|sibling| !self.latest.contains_key(&sibling.gateway))
+    }
+
+    /// Returns the time from the first question that a silent sibling has ignored to its last beacon.
+    /// Questions count only once an answer has named it, because it may not have run before.
+    pub(crate) fn alive_but_silent_for(&self, sibling: &Sibling) -> Option<Duration> {
+        let heard = self.as_of()?.checked_sub(Duration::from_millis(sibling.heard_ms?))?;
+        heard.checked_sub(*self.named_since.get(&sibling.gateway)?)
     }
 
     /// Returns true if a gateway took the request, and then stopped answering without a goodbye.

@@ -276,13 +276,12 @@ impl Inquiry {
     }
 
     fn judge(&mut self) -> Judgement {
-        let Attempt { answers, sent, began, .. } = &self.attempt;
+        let Attempt { answers, sent, .. } = &self.attempt;
         // A gateway that sends beacons while it ignores questions is alive, but denied the subjects.
         // It may also have been busy, so this counts only in a repetition.
-        let ignored_for = answers.as_of().unwrap_or(*began).saturating_sub(*began);
-        let is_alive = |age: u64| Duration::from_millis(age) + MUTE_AFTER < ignored_for;
         let mute = answers.silent_siblings().find(|sibling| {
-            sibling.is_older || (self.has_judged && sibling.heard_ms.is_some_and(is_alive))
+            sibling.is_older
+                || (self.has_judged && answers.alive_but_silent_for(sibling) > Some(MUTE_AFTER))
         });
         self.observed.mute_gateway = mute.map(|sibling| sibling.gateway.clone());
         judge(answers, &self.observed, sent.messages)
