@@ -72,8 +72,10 @@ struct Watched {
     earlier_held_until: Option<Duration>,
     /// The incarnation in its last beacon.
     incarnation: Option<Incarnation>,
-    /// True if its link has fallen silent, and its host has not closed it since.
-    has_silent_link: bool,
+    /// When its link fell silent, unless its host has closed it since.
+    silent_since: Option<Duration>,
+    /// True if the broker has found no subscriber for the ping that it is handling.
+    is_ping_refused: bool,
     next_ping: Duration,
 }
 
@@ -159,14 +161,14 @@ impl Connections {
     }
 
     pub(crate) fn on_link_silent(&mut self, gateway: &GatewayId, now: Duration) {
-        self.change(gateway, |watched| watched.has_silent_link = true);
+        self.change(gateway, |watched| watched.silent_since = Some(now));
         self.on_late(gateway, now);
     }
 
     /// Handles a link that the other host has closed, as it does when a process ends.
     pub(crate) fn on_link_closed(&mut self, gateway: &GatewayId, now: Duration) {
         self.change(gateway, |watched| {
-            watched.has_silent_link = false;
+            watched.silent_since = None;
             watched.next_ping = now;
             watched.begin_pings();
             if let State::Lost { until } = &mut watched.state {
@@ -245,21 +247,19 @@ impl Connections {
             {
                 review.members.push((gateway.clone(), watched.incarnation));
             }
-            match watched.state {
-                State::Alive => deadlines.push(watched.beacon_deadline(config)),
-                State::Pinged { .. } | State::Lost { .. } | State::Absent { since: Some(_) } => {
-                    if watched.next_ping <= now {
-                        watched.next_ping = now + PING_INTERVAL;
-                        if self.can_ping {
-                            review.pings.push(gateway.clone());
-                        }
+            if watched.state == State::Alive {
+                deadlines.push(watched.beacon_deadline(config));
+            } else if watched.needs_pings(now) {
+                if watched.next_ping <= now {
+                    watched.next_ping = now + PING_INTERVAL;
+                    if self.can_ping {
+                        review.pings.push(gateway.clone());
                     }
-                    deadlines.push(watched.next_ping);
                 }
+                deadlines.push(watched.next_ping);
+            } else {
                 // The advert of a dead gateway would otherwise begin a new watch until it expires.
-                State::Dropped { .. } | State::Absent { since: None } | State::Gone => {
-                    return signs.has_broker;
-                }
+                return signs.has_broker;
             }
             true
         });
@@ -283,13 +283,25 @@ impl Watched {
             joined: None,
             earlier_held_until: None,
             incarnation: None,
-            has_silent_link: false,
+            silent_since: None,
+            is_ping_refused: false,
             next_ping: now,
         }
     }
 
     fn beacon_deadline(&self, config: &Config) -> Duration {
         self.heard + config.periods.beacon + ANSWER_TIMEOUT
+    }
+
+    fn needs_pings(&self, now: Duration) -> bool {
+        match self.state {
+            State::Pinged { .. } | State::Lost { .. } | State::Absent { since: Some(_) } => true,
+            // A server that is split off may hold its dead connection, and return with it.
+            State::Absent { since: None } => {
+                self.silent_since.is_some_and(|since| now < since + HELD_MAX)
+            }
+            State::Alive | State::Dropped { .. } | State::Gone => false,
+        }
     }
 
     fn may_be_connected(&self) -> bool {
@@ -332,6 +344,7 @@ impl Watched {
     }
 
     fn on_no_subscriber(&mut self) {
+        self.is_ping_refused = true;
         match self.state {
             State::Pinged { .. } => self.state = State::Dropped { was_lost: false },
             State::Lost { .. } => self.state = State::Dropped { was_lost: true },
@@ -342,7 +355,11 @@ impl Watched {
     /// Measures the timeout between two reports of the broker. A timer would also expire while the
     /// answer waits behind other messages, or while this process is paused.
     fn on_handled(&mut self, now: Duration) {
+        let is_refused = std::mem::take(&mut self.is_ping_refused);
         match self.state {
+            State::Absent { .. } if !is_refused => {
+                self.state = State::Pinged { handled: Some(now) }
+            }
             State::Pinged { handled: None } => self.state = State::Pinged { handled: Some(now) },
             State::Pinged { handled: Some(first) } if now < first + ANSWER_TIMEOUT => {}
             State::Pinged { .. } | State::Lost { .. } => {
@@ -356,14 +373,14 @@ impl Watched {
     fn advance(&mut self, signs: Signs, config: &Config, now: Duration) -> bool {
         let is_linked = signs.link_heard.is_some();
         let claims_broker = is_linked && signs.has_broker;
-        self.has_silent_link &= !is_linked;
+        self.silent_since = self.silent_since.filter(|_| !is_linked);
         match self.state {
             State::Alive if self.beacon_deadline(config) <= now => self.begin_pings(),
             // Pings have no result here, so only the link shows what has happened.
             State::Pinged { handled: None } if self.heard + config.periods.beacon_expiry <= now => {
                 if is_linked {
                     self.on_heard(now);
-                } else if self.has_silent_link && self.joined.is_some() {
+                } else if self.silent_since.is_some() && self.joined.is_some() {
                     self.state = State::Lost { until: self.heard + HELD_MAX };
                 } else {
                     self.state = State::Gone;

@@ -52,6 +52,16 @@ fn sibling_is_lost_for_as_long_as_the_broker_holds_its_connection() {
 }
 
 #[test]
+fn dead_connection_that_returns_with_its_server_is_found() {
+    for (split_seconds, is_found) in [(2, true), (400, true), (500, false)] {
+        let mut bench = with_sibling();
+        let refused = [BrokerPing::NoSubscriber, BrokerPing::Handled];
+        assert!(!is_lost_after(&mut bench, split_seconds, &refused));
+        assert_eq!(is_lost_after(&mut bench, 5, &[BrokerPing::Handled]), is_found);
+    }
+}
+
+#[test]
 fn without_pings_a_silent_sibling_is_lost_for_eight_minutes() {
     let mut bench = with_sibling();
     assert!(!is_lost_after(&mut bench, 9, &[]));
