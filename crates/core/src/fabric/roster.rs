@@ -55,8 +55,8 @@ pub(crate) struct Roster {
 pub(crate) struct Expected {
     pub(crate) gateways: BTreeSet<GatewayId>,
     pub(crate) offer: Offer,
-    /// True if an offer has been advertised since the region was last absent.
-    is_offer_current: bool,
+    /// True if the whole offer has been advertised since the region was last absent.
+    pub(crate) is_offer_current: bool,
     pub(crate) native: BTreeSet<RegionId>,
     hubs: BTreeSet<RegionId>,
     pub(crate) absence: Option<Absence>,
@@ -122,7 +122,7 @@ impl Roster {
         self.forgotten.remove(region);
         let Some(known) = self.enter(region) else { return false };
         known.offer = new.offer;
-        known.is_offer_current = true;
+        known.is_offer_current = new.is_offer_current;
         known.is_only_named = false;
         known.native = new.native;
         std::mem::replace(&mut known.gateways, new.gateways).is_empty()
@@ -154,7 +154,7 @@ impl Roster {
         self.forgotten.get(&draft.region, now).is_some_and(|newest| draft.made <= *newest)
     }
 
-    pub(super) fn forget_gateway(&mut self, region: &RegionId, gateway: &GatewayId) {
+    pub(crate) fn forget_gateway(&mut self, region: &RegionId, gateway: &GatewayId) {
         if let Some(expected) = self.regions.get_mut(region) {
             expected.gateways.remove(gateway);
         }

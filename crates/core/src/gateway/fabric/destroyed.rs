@@ -1,6 +1,6 @@
 //! Gateways that ended without a goodbye, and that an operator no longer expects.
 
-use crate::{Gateway, GatewayId, RegionId};
+use crate::{AbsenceCause, Gateway, GatewayId, RegionId};
 
 impl Gateway {
     /// Checks that an operator may forget a gateway of this region. An unknown gateway is no error,
@@ -27,7 +27,8 @@ impl Gateway {
             Err("the list has this gateway: use antiphon region update")
         } else if is_reached {
             Err("a link still leads to the gateway: stop it, or wait until that link times out")
-        } else if self.absence(region).is_some() {
+        } else if self.absence(region).is_some_and(|absence| absence.cause != AbsenceCause::Running)
+        {
             Err(
                 "its whole region is off: start another gateway there, or use antiphon region forget",
             )
@@ -50,6 +51,8 @@ impl Gateway {
         self.members.forget_of_region(gateway, region);
         self.gossip.forget(gateway, now);
         self.fabric.stale.all |= self.adverts.forget(gateway, |known| known == region);
+        self.adverts.roster_mut().forget_gateway(region, gateway);
+        self.note_adverts_of(gateway, region);
         self.fabric.stale.ours = true;
         self.members.dialing.wake();
     }

@@ -224,6 +224,10 @@ impl Gateway {
                 new.offer.events = new.offer.events.take().or_else(|| offer.events.clone());
             }
         }
+        new.is_offer_current = true;
+        if let Some(known) = self.adverts.roster().get(region) {
+            keep_missing_forwarders(known, &mut new);
+        }
         if *region != self.me.region && self.adverts.roster_mut().on_advertised(region, new) {
             self.fabric.stale.mark(gateway);
         }
@@ -333,6 +337,19 @@ impl Gateway {
 fn extend<'a, T: Ord + Clone + 'a>(all: &mut BTreeSet<T>, more: impl IntoIterator<Item = &'a T>) {
     let room = ENTRIES_MAX.saturating_sub(all.len());
     all.extend(more.into_iter().take(room).cloned());
+}
+
+/// Keeps the collectives that a region has forwarded beside an observer, while one of its gateways is
+/// missing. The observer's offer alone would make the region look like one that wants no requests.
+fn keep_missing_forwarders(known: &Expected, new: &mut Expected) {
+    let beside_observer = &known.offer.collectives & &known.offer.observed;
+    let only_observed = &new.offer.observed - &new.offer.collectives;
+    let lost = &beside_observer & &only_observed;
+    if !lost.is_empty() && !known.gateways.is_subset(&new.gateways) {
+        extend(&mut new.offer.collectives, &lost);
+        extend(&mut new.gateways, &known.gateways);
+        new.is_offer_current = false;
+    }
 }
 
 /// Returns only what shows that a region has joined: its name, and that of one gateway. Without an

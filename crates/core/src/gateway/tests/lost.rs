@@ -252,3 +252,25 @@ fn region_of_a_seed_is_expected_after_its_stop_until_the_seed_is_removed() {
     bench.handle(Event::Reconfigured { config: Box::new(config("eu", "eu-1")) });
     assert_eq!(collectives_of_us(&bench), None);
 }
+
+#[test]
+fn observer_hides_no_missing_forwarder_until_that_is_forgotten() {
+    let greet_observer = |bench: &mut Bench| {
+        let mut topology = topology_of("us-2", "us", "eu-1");
+        place_of(&mut topology).broker = false;
+        let offer = Offer { observed: ["mcollective".parse().unwrap()].into(), ..Offer::default() };
+        let adverts = vec![topology, advert("us-2", "us", AdvertContent::Offer(offer))];
+        bench.greet_over(LinkId(2), hello("us", "us-2", 5), adverts);
+    };
+    let is_meant = |bench: &Bench| super::reach::ask(bench, &[]).regions.contains_key("us");
+    let mut before = Bench::new();
+    greet_observer(&mut before);
+
+    let mut bench = restarted(&before);
+    greet_observer(&mut bench);
+    assert!(is_meant(&bench));
+
+    let (gateway, region) = ("us-1".parse().unwrap(), "us".parse().unwrap());
+    bench.handle(Event::ForgetGateway { gateway, region });
+    assert!(!is_meant(&bench));
+}
