@@ -123,7 +123,10 @@ fn minimise(seed: &Seed, shape: &Shape, folder: &Path) -> anyhow::Result<()> {
     let number = seed.seed;
     screen::message(format_args!("seed {number}: reducing the scenario"));
     let path = folder.join(format!("seed-{number}.toml"));
-    let breaks = seed.violations.first().map(|violation| format!("# Breaks: {violation}\n"));
+    let breaks = seed
+        .violations
+        .first()
+        .map(|violation| format!("# Before its reduction, this failed {violation}\n"));
     let breaks = breaks.unwrap_or_default();
     fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     // Each step is written, so that an interrupted command leaves the smallest scenario so far.
