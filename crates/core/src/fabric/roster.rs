@@ -367,12 +367,14 @@ impl Roster {
         self.regions.iter().filter(|(_, it)| it.absence.is_some())
     }
 
-    /// Returns the last offer of each region whose adverts may lack one. The route to a region that was
-    /// absent can return before its offer does.
+    /// Returns the regions whose adverts may be incomplete. The route to a region that was absent can
+    /// return before its offer does.
+    pub(crate) fn remembered(&self) -> impl Iterator<Item = (&RegionId, &Expected)> + Clone {
+        self.regions.iter().filter(|(_, it)| it.absence.is_some() || !it.is_offer_current)
+    }
+
     pub(super) fn remembered_offers(&self) -> impl Iterator<Item = (&RegionId, &Offer)> + Clone {
-        let needed =
-            self.regions.iter().filter(|(_, it)| it.absence.is_some() || !it.is_offer_current);
-        needed.map(|(region, it)| (region, &it.offer))
+        self.remembered().map(|(region, it)| (region, &it.offer))
     }
 
     /// Returns true if a region was lost together with all other sites of this hub.

@@ -226,11 +226,31 @@ impl Gateway {
         }
         new.is_offer_current = true;
         if let Some(known) = self.adverts.roster().get(region) {
-            keep_missing_forwarders(known, &mut new);
+            self.keep_lost_forwarders(known, &mut new);
         }
         if *region != self.me.region && self.adverts.roster_mut().on_advertised(region, new) {
             self.fabric.stale.mark(gateway);
         }
+    }
+
+    /// Keeps the collectives that a region has forwarded beside an observer, while one of its gateways is
+    /// lost. The observer's offer alone would make the region look like one that wants no requests.
+    fn keep_lost_forwarders(&self, known: &Expected, new: &mut Expected) {
+        let beside_observer = &known.offer.collectives & &known.offer.observed;
+        let only_observed = &new.offer.observed - &new.offer.collectives;
+        let hidden = &beside_observer & &only_observed;
+        let mut lost = &known.gateways - &new.gateways;
+        lost.retain(|gateway| !self.leaves_in_order(gateway));
+        if !hidden.is_empty() && !lost.is_empty() {
+            extend(&mut new.offer.collectives, &hidden);
+            extend(&mut new.gateways, &lost);
+            new.is_offer_current = false;
+        }
+    }
+
+    fn leaves_in_order(&self, gateway: &GatewayId) -> bool {
+        self.adverts.database().topology(gateway).is_some_and(|(_, it)| !it.state.takes_frames())
+            || self.members.get(gateway).is_some_and(|known| known.leaves())
     }
 
     /// Returns the absent spokes of this hub in the form of its advert. A gateway that has never seen
@@ -309,10 +329,7 @@ impl Gateway {
 
     fn cause_of_absence(&self, region: &RegionId, expected: &Expected) -> AbsenceCause {
         let (database, table) = (self.adverts.database(), self.fabric.routes.peek(self.region()));
-        let leaves = |gateway: &GatewayId| {
-            database.topology(gateway).is_some_and(|(_, it)| !it.state.takes_frames())
-                || self.members.get(gateway).is_some_and(|known| known.leaves())
-        };
+        let leaves = |gateway: &GatewayId| self.leaves_in_order(gateway);
         let answers = |gateway: &GatewayId| {
             self.peers.get(gateway).is_some_and(|peer| peer.works())
                 || table.and_then(|table| table.gateway(gateway)).is_some_and(|it| !it.is_suspect())
@@ -337,19 +354,6 @@ impl Gateway {
 fn extend<'a, T: Ord + Clone + 'a>(all: &mut BTreeSet<T>, more: impl IntoIterator<Item = &'a T>) {
     let room = ENTRIES_MAX.saturating_sub(all.len());
     all.extend(more.into_iter().take(room).cloned());
-}
-
-/// Keeps the collectives that a region has forwarded beside an observer, while one of its gateways is
-/// missing. The observer's offer alone would make the region look like one that wants no requests.
-fn keep_missing_forwarders(known: &Expected, new: &mut Expected) {
-    let beside_observer = &known.offer.collectives & &known.offer.observed;
-    let only_observed = &new.offer.observed - &new.offer.collectives;
-    let lost = &beside_observer & &only_observed;
-    if !lost.is_empty() && !known.gateways.is_subset(&new.gateways) {
-        extend(&mut new.offer.collectives, &lost);
-        extend(&mut new.gateways, &known.gateways);
-        new.is_offer_current = false;
-    }
 }
 
 /// Returns only what shows that a region has joined: its name, and that of one gateway. Without an

@@ -177,7 +177,7 @@ impl Gateway {
     fn member_views(&self, now: Now) -> Vec<MemberView> {
         // Gossip does not report the gateways of a region that was lost before this one started.
         let mut lost: BTreeMap<&GatewayId, &RegionId> = BTreeMap::new();
-        for (region, last) in self.adverts.roster().absent() {
+        for (region, last) in self.adverts.roster().remembered() {
             lost.extend(last.gateways.iter().map(|gateway| (gateway, region)));
         }
         let known: BTreeSet<&GatewayId> = self

@@ -20,8 +20,7 @@ const PING_INTERVAL: Duration = Duration::from_millis(250);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time for which the servers of a cluster may lack the subscriptions of a new connection.
 const SPLIT_AFTER: Duration = Duration::from_secs(2);
-/// The longest time for which a broker with default settings holds a dead connection. It applies
-/// only where pings have no result.
+/// The longest time for which a broker with default settings holds a dead connection.
 const HELD_MAX: Duration = Duration::from_secs(8 * 60);
 
 /// The watched connections, by gateway. Limit: [`crate::Limits::gateways_max`].

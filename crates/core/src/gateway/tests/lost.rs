@@ -253,24 +253,43 @@ fn region_of_a_seed_is_expected_after_its_stop_until_the_seed_is_removed() {
     assert_eq!(collectives_of_us(&bench), None);
 }
 
+fn with_observer_in_us(mut bench: Bench) -> Bench {
+    let offer = Offer { observed: ["mcollective".parse().unwrap()].into(), ..Offer::default() };
+    let offer = advert("us-2", "us", AdvertContent::Offer(offer));
+    bench.greet_over(
+        LinkId(2),
+        hello("us", "us-2", 5),
+        vec![topology_of("us-2", "us", "eu-1"), offer],
+    );
+    bench
+}
+
+fn is_us_meant(bench: &Bench) -> bool {
+    super::reach::ask(bench, &[]).regions.contains_key("us")
+}
+
 #[test]
-fn observer_hides_no_missing_forwarder_until_that_is_forgotten() {
-    let greet_observer = |bench: &mut Bench| {
-        let mut topology = topology_of("us-2", "us", "eu-1");
-        place_of(&mut topology).broker = false;
-        let offer = Offer { observed: ["mcollective".parse().unwrap()].into(), ..Offer::default() };
-        let adverts = vec![topology, advert("us-2", "us", AdvertContent::Offer(offer))];
-        bench.greet_over(LinkId(2), hello("us", "us-2", 5), adverts);
-    };
-    let is_meant = |bench: &Bench| super::reach::ask(bench, &[]).regions.contains_key("us");
-    let mut before = Bench::new();
-    greet_observer(&mut before);
+fn observer_hides_no_lost_forwarder_until_that_is_forgotten() {
+    let mut bench = with_observer_in_us(restarted(&with_observer_in_us(Bench::new())));
+    assert!(is_us_meant(&bench));
 
-    let mut bench = restarted(&before);
-    greet_observer(&mut bench);
-    assert!(is_meant(&bench));
+    // The command finds the gateway in this list.
+    let listed = bench.gateway.snapshot(bench.now()).gateways;
+    let lost = listed.into_iter().find(|view| view.gateway.as_str() == "us-1").unwrap();
+    bench.handle(Event::ForgetGateway { gateway: lost.gateway, region: lost.region });
+    assert!(!is_us_meant(&bench));
+}
 
-    let (gateway, region) = ("us-1".parse().unwrap(), "us".parse().unwrap());
-    bench.handle(Event::ForgetGateway { gateway, region });
-    assert!(!is_meant(&bench));
+#[test]
+fn region_only_observes_once_its_forwarder_has_drained() {
+    let mut bench = with_observer_in_us(Bench::new());
+    let mut topology = topology_of("us-1", "us", "eu-1");
+    place_of(&mut topology).state = GatewayState::Draining;
+    topology.draft.stamp.version += 1;
+    super::reach::from_peer(
+        &mut bench,
+        Control::Adverts { adverts: vec![topology], answered: false },
+    );
+
+    assert!(!is_us_meant(&with_observer_in_us(restarted(&bench))));
 }
