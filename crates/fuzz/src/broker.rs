@@ -86,6 +86,8 @@ pub(crate) fn pages(bytes: &[u8], meter: Meter) -> bool {
 
 /// Answers each request of a connection with the next unused page for its path.
 async fn answer(connection: TcpStream, input: &[u8]) -> io::Result<()> {
+    // An orderly close would block the port for a minute, and a fuzzer would use up all ports.
+    connection.set_zero_linger()?;
     let mut pages: Vec<_> = input.split(|byte| *byte == b'\n').collect();
     let (mut connection, mut line) = (BufReader::new(connection), String::new());
     let mut path = String::new();
