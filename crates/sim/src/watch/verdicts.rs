@@ -150,6 +150,11 @@ impl World {
         for slot in hosts {
             if self.has_run_since(slot, search.period.start) {
                 for region in &regions {
+                    // A search may end after the orderly stop of a region that has answered it.
+                    let has_stopped = self.hosts_of(region).all(|host| self.is_leaving(host));
+                    if has_stopped && !self.is_configured(slot, region) {
+                        continue;
+                    }
                     let met = &mut self.watch_mut().verdicts.met;
                     met.entry((slot, region.clone())).or_insert(search.period.end);
                 }

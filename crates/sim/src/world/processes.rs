@@ -86,6 +86,11 @@ impl World {
         self.is_healthy(slot) && self.process(slot).started < time
     }
 
+    /// Returns true if the process of a host has been told to drain.
+    pub(crate) fn is_leaving(&self, slot: Slot) -> bool {
+        self.process(slot).leaving != Leaving::No
+    }
+
     /// Applies a policy to the gateway of a host. It also applies after a restart.
     pub fn apply_policy(&mut self, slot: Slot, policy: &Policy) {
         self.process_mut(slot).policy = Some(policy.clone());
