@@ -95,7 +95,10 @@ impl World {
     /// Checks that members that can reach each other have the same list.
     pub(super) fn inspect_agreement_of_lists(&mut self) {
         let lists = self.slots().filter_map(|slot| Some((slot, self.honest_list(slot)?)));
-        let lists: Vec<_> = lists.filter(|(slot, _)| self.is_healthy(*slot)).collect();
+        let is_served = |slot: Slot| {
+            self.is_healthy(slot) && !self.watch().has_malicious_hub(&self.config(slot).region)
+        };
+        let lists: Vec<_> = lists.filter(|(slot, _)| is_served(*slot)).collect();
         let admits = |list: &RegionList, slot: Slot| {
             let config = self.config(slot);
             list.member(&config.region).is_some()
@@ -125,7 +128,8 @@ impl World {
     fn honest_list(&self, slot: Slot) -> Option<&RegionList> {
         let config = self.config(slot);
         config.regions.as_ref()?;
-        let is_honest = !self.watch().membership.forgers.contains(&config.region);
+        let is_honest = !self.watch().membership.forgers.contains(&config.region)
+            && !self.watch().is_malicious(&config.region);
         self.region_list(slot).filter(|_| is_honest)
     }
 

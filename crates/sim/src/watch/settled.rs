@@ -46,7 +46,9 @@ impl World {
         let views: Vec<_> = views.into_iter().filter(honest).collect();
         let mut found = live_routes(&living, &views);
         found.extend(agreed(self, &views));
-        found.extend(views.iter().filter_map(|view| knows_other_spoke(view, &self.watch().spokes)));
+        // A spoke learns from its hub which other regions are spokes.
+        let informed = views.iter().filter(|view| !self.watch().has_malicious_hub(&view.region));
+        found.extend(informed.filter_map(|view| knows_other_spoke(view, &self.watch().spokes)));
         if what == Settled::Accounts {
             found.extend(views.iter().flat_map(nothing_pending));
         }

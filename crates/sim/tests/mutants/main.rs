@@ -6,6 +6,7 @@
 #![allow(clippy::print_stdout, reason = "`make sim` shows what detected each defect")]
 
 mod defects;
+mod found;
 mod halts;
 mod liar;
 mod list;

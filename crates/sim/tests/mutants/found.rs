@@ -1,0 +1,36 @@
+//! Worlds with a malicious region that searches have found.
+
+use crate::try_malicious;
+
+#[test]
+fn found_worlds_pass() {
+    for (seed, about) in [
+        (1_798_713_686, "a hub refuses the links of a spoke, whose list then falls behind"),
+        (1_798_713_696, "a malicious gateway forges a frame of a removed region"),
+        (1_798_713_826, "a hub refuses the links of a spoke"),
+        (1_798_713_852, "a spoke of a malicious hub learns of another one"),
+        (1_798_713_908, "a hub refuses the links of a spoke"),
+    ] {
+        assert_eq!(try_malicious(seed).violations.first(), None, "seed {seed}: {about}");
+    }
+}
+
+/// None of these loses a message or hides a loss. `docs/security.md` states that a region can report
+/// false drops.
+#[test]
+fn known_worlds_break_only_their_invariant() {
+    for (seed, invariant, reason) in [
+        (1_798_713_678, "conservation", "a client still repeats its search when the run ends"),
+        (
+            1_798_713_703,
+            "verdict",
+            "a search ends with 2 before a slow receipt refutes a false drop",
+        ),
+        (1_798_713_720, "truthful", "no true receipt refutes a false drop"),
+    ] {
+        let violations = try_malicious(seed).violations;
+        let mut broken: Vec<_> = violations.iter().map(|violation| violation.invariant).collect();
+        broken.dedup();
+        assert_eq!(broken, [invariant], "seed {seed}: {reason}");
+    }
+}
