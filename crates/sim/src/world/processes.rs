@@ -86,7 +86,7 @@ impl World {
         self.is_healthy(slot) && self.process(slot).started < time
     }
 
-    /// Returns true if the process of a host has been told to drain.
+    /// Returns true if the process of a host drains, or has drained.
     pub(crate) fn is_leaving(&self, slot: Slot) -> bool {
         self.process(slot).leaving != Leaving::No
     }
