@@ -106,7 +106,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon region sign change.regions", "as the second operator"),
     ("antiphon region apply change.regions", "waits for all gateways"),
     ("antiphon region export > acme.regions", ""),
-    ("antiphon region identity --folder /etc/antiphon", "for a gateway of 0.1.0"),
+    ("antiphon region identity --folder /etc/antiphon", "if a gateway has no list"),
     ("antiphon policy show", "how often each rule applied"),
     ("antiphon policy check policy.toml", "needs no gateway"),
     ("antiphon policy apply --dry-run policy.toml", "what it would change"),

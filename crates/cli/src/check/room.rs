@@ -11,9 +11,9 @@ const ADVICE: &str = "see docs/reference/signed-list.md#room-for-revocations";
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "IDENT-031",
     title: "The list has room for revocations",
-    meaning: "The revocations of a region fill their room even when they are merged, or fill it at \
-              gateways of 0.3.0, which cannot merge them. The next CRL is refused. From 75 % on, \
-              the command prints a warning that does not change its exit code.",
+    meaning: "The revocations of a region fill their room even when they are merged. The next CRL \
+              is refused. From 75 % on, the command prints a warning that does not change its \
+              exit code.",
     next: Advice::hint(ADVICE),
     test: Test::Running(has_room),
 }];

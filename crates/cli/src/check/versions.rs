@@ -25,7 +25,7 @@ pub(super) const CHECKS: &[Check] = &[
         code: "VERS-002",
         title: "No gateway is more than one release behind",
         meaning: "Gateways are more than one release apart. A release links only with the one \
-                  before it, so upgrade a gateway of 0.4.0 to 0.5.0 first.",
+                  before it, so upgrade to each release in turn.",
         next: Advice::hint("upgrade the oldest gateways first"),
         test: Test::Running(neighbours),
     },
@@ -55,8 +55,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "VERS-006",
         title: "Messages that a third region carries are signed",
-        meaning: "A gateway of 0.2.0 or earlier receives unsigned messages of 0.1.0 through other \
-                  regions. Later releases refuse such a region, and do not report this.",
+        meaning: "An outdated gateway accepts a region's unsigned messages through a third \
+                  region. Current gateways refuse such messages, and do not report this.",
         next: Advice::hint("upgrade the gateways of that region"),
         test: Test::Running(|evidence| {
             let unsigned =
