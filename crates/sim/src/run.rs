@@ -15,7 +15,7 @@ use crate::{
     machine::Make,
     network::{Line, Path},
     scenario::{Act, LinkSpec, Pings, Plan},
-    watch::Settled,
+    watch::{Invariant, Settled},
     world::{Slot, World},
 };
 
@@ -23,15 +23,37 @@ use crate::{
 const LATENCY: Duration = Duration::from_millis(20);
 /// The interval between two checks of the gateways' state.
 const INSPECTION_INTERVAL: Duration = Duration::from_secs(5);
+/// The time after the planned end of a run within which all searches must end.
+const OVERTIME_MAX: Duration = Duration::from_secs(600);
+const OVERTIME_STEP: Duration = Duration::from_secs(1);
 
 /// Runs a plan with one seed. `make` creates the machines.
 pub fn run(plan: &Plan, seed: u64, make: Make) -> Outcome {
     let mut state = RunState::new(plan, seed, make);
     state.run_until(plan.run_for + plan.settle);
     let RunState { mut world, probes, .. } = state;
+    finish_searches(&mut world, plan.settle);
     world.inspect_settled(Settled::Accounts);
     expect::judge(plan, &probes, &mut world);
     Outcome::new(plan, seed, &world)
+}
+
+/// Continues a run until its searches have ended. A search may repeat its discovery after all other
+/// traffic has stopped, and those units need the same time to settle as any others.
+fn finish_searches(world: &mut World, settle: Duration) {
+    let deadline = world.now().mono + OVERTIME_MAX;
+    while world.is_searching() {
+        let now = world.now().mono;
+        if now >= deadline {
+            let what = "a search does not end".to_owned();
+            return world.watch_mut().violated(now, Invariant::Progress, what);
+        }
+        world.run_until(now + OVERTIME_STEP);
+    }
+    let settled = world.watch().requests().last().map_or(Duration::ZERO, |last| last.at + settle);
+    while world.now().mono < settled && world.has_pending_units() {
+        world.run_until(world.now().mono + OVERTIME_STEP);
+    }
 }
 
 /// Returns the world of a plan at this time, or at the end of the plan if that is earlier.

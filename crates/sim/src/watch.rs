@@ -3,6 +3,7 @@
 
 mod answers;
 mod deliveries;
+mod false_drops;
 mod frames;
 mod halts;
 mod locations;
@@ -26,8 +27,8 @@ use antiphon_wire::Identity;
 
 pub(crate) use self::verdicts::SEARCH_TIMEOUT;
 use self::{
-    deliveries::Deliveries, halts::Halts, locations::Locations, membership::Membership,
-    policies::Policies, routes::Routes, verdicts::Verdicts,
+    deliveries::Deliveries, false_drops::FalseDrops, halts::Halts, locations::Locations,
+    membership::Membership, policies::Policies, routes::Routes, verdicts::Verdicts,
 };
 pub use self::{
     node_events::SentEvent,
@@ -174,6 +175,9 @@ impl std::fmt::Display for Violation {
 #[derive(Debug, Default)]
 pub struct Watch {
     violations: Vec<Violation>,
+    /// The violations that false drops explain. They have their own limit, so they displace no others.
+    known: Vec<Violation>,
+    false_drops: FalseDrops,
     regions: Vec<RegionId>,
     nodes: BTreeMap<Identity, (usize, u32)>,
     asked: Vec<SentRequest>,
@@ -257,6 +261,16 @@ impl Watch {
     pub fn violated(&mut self, at: Duration, invariant: Invariant, what: String) {
         if self.violations.len() < VIOLATIONS_MAX {
             self.violations.push(Violation { at, invariant, what });
+        }
+    }
+
+    pub(crate) fn known_violations(&self) -> &[Violation] {
+        &self.known
+    }
+
+    fn violated_by_false_drop(&mut self, at: Duration, invariant: Invariant, what: String) {
+        if self.known.len() < VIOLATIONS_MAX {
+            self.known.push(Violation { at, invariant, what });
         }
     }
 

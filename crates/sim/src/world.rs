@@ -375,6 +375,7 @@ impl World {
         if let Event::Ordered { order } = &event {
             self.expect_order(slot, order);
         }
+        let claims = self.note_incoming(slot, &event);
         let process = self.process_mut(slot);
         let clocks = process.clocks(now);
         let generation = process.generation;
@@ -384,6 +385,9 @@ impl World {
         if machine.gateway().map(Gateway::order_reviews) != reviews {
             self.renew_signatures(slot);
         }
+        if let Some(claims) = claims {
+            self.note_accepted_claims(slot, claims);
+        }
         self.note_unsure_spoke(slot);
         for action in actions {
             self.trace.action(&action);
@@ -392,6 +396,7 @@ impl World {
             }
             self.inspect_action(slot, &action);
             self.inspect_halts_in(slot, &action);
+            self.note_reports_in(slot, &action);
             self.perform(slot, action);
         }
         self.reschedule(slot);

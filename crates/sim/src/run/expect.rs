@@ -105,7 +105,10 @@ pub(super) fn judge(plan: &Plan, probes: &Probes, world: &mut World) {
                 found.extend(asked.iter().flat_map(|request| answered(world, request, regions)));
             }
             Expectation::Complete(complete) => found.extend(incomplete(world, complete)),
-            Expectation::Calm(since, until) => found.extend(wrong_verdicts(world, *since..*until)),
+            Expectation::Calm(since, until) => {
+                found.extend(wrong_verdicts(world, *since..*until));
+                world.watch_mut().note_misled_searches(*since..*until);
+            }
             Expectation::Events(since, until) => {
                 found.extend(lost_events(plan, world, *since..*until));
             }

@@ -21,6 +21,10 @@ pub struct Outcome {
     pub trace: u64,
     /// The violations of the invariants.
     pub violations: Vec<ViolationReport>,
+    /// The violations that a malicious region has caused by false reports of drops, which gateways
+    /// cannot prevent. They are not in `violations`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub known: Vec<ViolationReport>,
     /// The simulated duration.
     pub simulated: Duration,
     /// The number of events that machines handled.
@@ -111,6 +115,7 @@ impl Outcome {
             seed,
             trace: world.trace_hash(),
             violations: watch.violations().iter().map(ViolationReport::from).collect(),
+            known: watch.known_violations().iter().map(ViolationReport::from).collect(),
             simulated: world.now().mono,
             events: world.handled(),
             requests: requests.len() as u64,
@@ -127,7 +132,7 @@ impl Outcome {
                 .map(|(region, _)| (region.to_string(), asking(region, world)))
                 .collect(),
             delays: delays(world),
-            seconds: seconds(plan, world),
+            seconds: seconds(world),
         }
     }
 
@@ -200,8 +205,8 @@ fn delays(world: &World) -> BTreeMap<String, Percentiles> {
     times.into_iter().map(|(region, times)| (region, Percentiles::of_times(times))).collect()
 }
 
-fn seconds(plan: &Plan, world: &World) -> Vec<Second> {
-    let length = usize::try_from((plan.run_for + plan.settle).as_secs()).unwrap_or(0) + 1;
+fn seconds(world: &World) -> Vec<Second> {
+    let length = usize::try_from(world.now().mono.as_secs()).unwrap_or(0) + 1;
     let mut seconds = vec![Second::default(); length];
     let mut edit = |at: u64, edit: &dyn Fn(&mut Second)| {
         if let Some(second) = usize::try_from(at).ok().and_then(|at| seconds.get_mut(at)) {

@@ -37,6 +37,12 @@ impl World {
         self.inspect_halts();
     }
 
+    /// Returns true if an honest gateway waits for a receipt.
+    pub(crate) fn has_pending_units(&self) -> bool {
+        let honest = self.slots().filter(|slot| !self.watch().is_in_malicious_region(*slot));
+        honest.filter_map(|slot| self.snapshot(slot)).any(|view| !nothing_pending(&view).is_empty())
+    }
+
     /// Checks the invariants that hold some time after the last change.
     pub fn inspect_settled(&mut self, what: Settled) {
         let now = self.now().mono;
@@ -108,8 +114,9 @@ fn bounded(world: &World, slot: Slot, view: &Snapshot) -> Vec<Found> {
 }
 
 /// Compares the units that gateways report with the messages that brokers received.
-fn truthful(world: &World, living: &[(Slot, Snapshot)]) -> Vec<Found> {
-    let watch = world.watch();
+fn truthful(world: &mut World, living: &[(Slot, Snapshot)]) -> Vec<Found> {
+    let now = world.now().mono;
+    let watch = world.watch_mut();
     let mut claimed: BTreeMap<(RegionId, UnitKind), (u64, u64)> = BTreeMap::new();
     for (_, view) in living.iter().chain(&watch.retired) {
         if watch.is_malicious(&view.region) {
@@ -138,7 +145,11 @@ fn truthful(world: &World, living: &[(Slot, Snapshot)]) -> Vec<Found> {
             let what = format!(
                 "{published} units ({kind:?}) were published in {region}, but all except {perhaps} are reported as dropped"
             );
-            found.push((Invariant::Truthful, what));
+            if published <= perhaps + watch.false_drops.unrefuted(&region, kind, now) {
+                watch.violated_by_false_drop(now, Invariant::Truthful, what);
+            } else {
+                found.push((Invariant::Truthful, what));
+            }
         }
     }
     found

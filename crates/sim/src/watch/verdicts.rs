@@ -103,6 +103,27 @@ impl Watch {
         &self.verdicts.searches
     }
 
+    /// Records the false alarms that false drops have caused in the searches of a calm period.
+    pub(crate) fn note_misled_searches(&mut self, period: Range<Duration>) {
+        let mut found = Vec::new();
+        for search in self.searches().iter().filter(|search| period.contains(&search.period.start))
+        {
+            for missing in &search.judgement.missing.regions {
+                if self.false_drops.has_misled(search, missing) {
+                    let what = format!(
+                        "{} gives a false alarm: {}",
+                        search.describe(),
+                        missing.sentence()
+                    );
+                    found.push((search.period.end, what));
+                }
+            }
+        }
+        for (at, what) in found {
+            self.violated_by_false_drop(at, Invariant::Verdict, what);
+        }
+    }
+
     /// Records the time from which the broker of a region runs.
     pub(crate) fn broker_runs(&mut self, region: &RegionId, from: Duration) {
         self.verdicts.brokers.insert(region.clone(), from);
@@ -209,7 +230,10 @@ impl World {
                 && !watch.has_malicious_hub(region)
         };
         let Missing { regions, away, sources } = &search.judgement.missing;
-        let mut named = regions.iter().chain(away);
+        let mut named = regions
+            .iter()
+            .chain(away)
+            .filter(|missing| !watch.false_drops.has_misled(search, missing));
         let alarm = named.find(|missing| missing.region.parse().is_ok_and(|id| serves(&id)));
         let alarm = alarm.map(|missing| missing.sentence()).or_else(|| sources.first().cloned());
         let alarm = alarm.or_else(|| self.false_miss_in_calm(search, ping, serves))?;

@@ -103,6 +103,11 @@ impl World {
         self.continue_search(request);
     }
 
+    /// Returns true if a client has not reached its verdict yet.
+    pub(crate) fn is_searching(&self) -> bool {
+        !self.searches.is_empty()
+    }
+
     /// Follows the steps of a search until it waits or ends.
     pub(super) fn continue_search(&mut self, request: u64) {
         let Some(mut search) = self.searches.remove(&request) else { return };

@@ -5,23 +5,15 @@ use crate::try_malicious;
 #[test]
 fn found_worlds_pass() {
     for (seed, about) in [
+        (1_798_713_678, "a client repeats its search until the planned end of the run"),
         (1_798_713_686, "a hub refuses the links of a spoke, whose list then falls behind"),
         (1_798_713_696, "a malicious gateway forges a frame of a removed region"),
         (1_798_713_703, "a region reports false drops during searches"),
-        (1_798_713_720, "a region reports false drops"),
+        (1_798_713_720, "a delivered message stays counted as dropped"),
         (1_798_713_826, "a hub refuses the links of a spoke"),
         (1_798_713_852, "a spoke of a malicious hub learns of another one"),
         (1_798_713_908, "a hub refuses the links of a spoke"),
     ] {
         assert_eq!(try_malicious(seed).violations.first(), None, "seed {seed}: {about}");
     }
-}
-
-/// A client still repeats its search when the run ends. That neither loses a message nor hides a loss.
-#[test]
-fn known_world_breaks_only_its_invariant() {
-    let violations = try_malicious(1_798_713_678).violations;
-    let mut broken: Vec<_> = violations.iter().map(|violation| violation.invariant).collect();
-    broken.dedup();
-    assert_eq!(broken, ["conservation"]);
 }

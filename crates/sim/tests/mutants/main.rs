@@ -6,6 +6,7 @@
 #![allow(clippy::print_stdout, reason = "`make sim` shows what detected each defect")]
 
 mod defects;
+mod false_drops;
 mod found;
 mod halts;
 mod liar;
@@ -107,11 +108,7 @@ fn try_malicious(seed: u64) -> antiphon_sim::Outcome {
 /// the faults, because a message stays counted as dropped if a fault loses its true receipt.
 fn try_false_drops(seed: u64, make: Make) -> antiphon_sim::Outcome {
     let calm = Scenario { step: Vec::new(), ..swarm::scenario(seed, &swarm::Shape::default()) };
-    let mut outcome = run(&calm.plan("calm", "").unwrap(), seed, make);
-    // The true receipt may still be on its way when the accounts are checked, except at the end.
-    let end = outcome.simulated;
-    outcome.violations.retain(|found| found.invariant != "truthful" || found.at >= end);
-    outcome
+    run(&calm.plan("calm", "").unwrap(), seed, make)
 }
 
 macro_rules! known {
@@ -204,6 +201,11 @@ fn a_malicious_region_harms_only_itself() {
             }
             let outcome = try_malicious(seed);
             unproved += outcome.drops.get("origin-unproved").copied().unwrap_or(0);
+            // `search.py` takes each line with "seed N: " for a finding.
+            if let Some(last) = outcome.known.last() {
+                let count = outcome.known.len();
+                println!("known in world {seed}: false drops explain {count}, the last {last}");
+            }
             if let Some(first) = outcome.violations.first() {
                 println!("seed {seed}: {first}");
                 broken.push(seed);
@@ -223,7 +225,7 @@ fn a_malicious_region_harms_only_itself() {
         "violations with {} of {count} seeds: {broken:?}; repeat one with LIAR_FROM=SEED LIAR_SEEDS=1",
         broken.len()
     );
-    println!("{count} seeds from {first} on: no violation");
+    println!("{count} seeds from {first} on: no new violation");
 }
 
 #[test]

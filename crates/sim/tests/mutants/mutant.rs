@@ -509,8 +509,9 @@ impl Machine for Mutant {
     }
 
     fn gateway(&self) -> Option<&Gateway> {
-        // Only this defect is detected by the records of requests.
-        (self.defect == Defect::TrustsFilters).then_some(&self.machine)
+        // Only these defects are detected by the records of requests, or by the effect of a receipt.
+        matches!(self.defect, Defect::TrustsFilters | Defect::BelievesDrops)
+            .then_some(&self.machine)
     }
 
     fn publishes_after_leaving(&self) -> Duration {
