@@ -5,6 +5,7 @@
 //! regions. The names can be read from the brokers again at any time.
 
 mod filter;
+pub(crate) mod identity_map;
 mod interest;
 mod names;
 mod summary;

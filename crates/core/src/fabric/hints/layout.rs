@@ -48,7 +48,7 @@ impl Advertised<'_> {
     pub(crate) fn count(self, collective: &Collective, known: &Known) -> usize {
         // While many new nodes reply, they are counted up to a hundred times a second.
         let fresh = if self.except.is_empty() {
-            known.fresh().len()
+            known.fresh_len()
         } else {
             known.fresh().filter(|identity| self.includes(collective, *identity)).count()
         };

@@ -9,7 +9,9 @@ use std::{
 use antiphon_wire::{Agent, Collective, Identity};
 
 use crate::Now;
-use crate::model::hints::{CollectiveInterest, IdentityHash, InterestRead, NameList};
+use crate::model::hints::{
+    CollectiveInterest, IdentityHash, InterestRead, NameList, identity_map::IdentityMap,
+};
 
 /// Limit on the identities seen between two readings, over all collectives.
 const FRESH_MAX: usize = 65_536;
@@ -43,7 +45,7 @@ pub(crate) struct Known {
     read: Vec<IdentityHash>,
     /// The identities that were seen since, or are configured, with their times. None of them is in
     /// `read`.
-    fresh: BTreeMap<IdentityHash, Duration>,
+    fresh: IdentityMap<Duration>,
     pub(crate) agents: NameList,
     pub(crate) services: NameList,
     /// The services that were found since the last reading began, with their times. Limit:
@@ -60,10 +62,10 @@ impl Local {
         configured: &BTreeSet<Identity>,
         poll: Duration,
     ) -> Self {
-        let fresh: BTreeMap<IdentityHash, Duration> = configured
-            .iter()
-            .map(|identity| (IdentityHash::of(identity.as_str()), FOR_EVER))
-            .collect();
+        let mut fresh = IdentityMap::default();
+        for identity in configured {
+            fresh.insert(IdentityHash::of(identity.as_str()), FOR_EVER);
+        }
         let known = || Known { fresh: fresh.clone(), ..Known::default() };
         Self {
             collectives: collectives
@@ -92,7 +94,7 @@ impl Local {
         for (collective, new) in &mut next {
             let Some(mut known) = self.collectives.remove(collective) else { continue };
             known.fresh.retain(|_, seen| *seen != FOR_EVER);
-            known.fresh.append(&mut new.fresh);
+            new.fresh().for_each(|identity| known.fresh.insert(identity, FOR_EVER));
             *new = known;
         }
         (self.collectives, self.poll) = (next, poll);
@@ -266,7 +268,7 @@ impl Local {
 impl Known {
     /// Returns true if the identity is known. Unlike a filter, this has no false positives.
     pub(crate) fn holds(&self, identity: IdentityHash) -> bool {
-        self.read.binary_search(&identity).is_ok() || self.fresh.contains_key(&identity)
+        identity.is_in(&self.read) || self.fresh.contains(identity)
     }
 
     /// Returns up to `count` identities from this one on, sorted, and the identity to go on with.
@@ -277,9 +279,8 @@ impl Known {
     ) -> (Vec<IdentityHash>, Option<IdentityHash>) {
         let begin = self.read.partition_point(|identity| *identity < from);
         let read = self.read.iter().skip(begin).take(count).copied();
-        let mut some: Vec<IdentityHash> = read
-            .chain(self.fresh.range(from..).take(count).map(|(identity, _)| *identity))
-            .collect();
+        let mut some: Vec<IdentityHash> =
+            read.chain(self.fresh.keys_from(from).take(count)).collect();
         some.sort_unstable();
         some.truncate(count);
         let whole = some.len() < count;
@@ -291,27 +292,30 @@ impl Known {
         &self.read
     }
 
-    pub(crate) fn fresh(&self) -> impl ExactSizeIterator<Item = IdentityHash> {
-        self.fresh.keys().copied()
+    pub(crate) fn fresh(&self) -> impl Iterator<Item = IdentityHash> {
+        self.fresh.keys_from(IdentityHash(0))
+    }
+
+    pub(crate) fn fresh_len(&self) -> usize {
+        self.fresh.len()
     }
 
     /// Returns those of [`Self::fresh`] that are in one of `shards` shards.
     pub(crate) fn fresh_in(&self, shard: u16, shards: u16) -> impl Iterator<Item = IdentityHash> {
-        let later = self.fresh.range(IdentityHash::first_of_shard(shard, shards)..);
-        later
-            .map(|(identity, _)| *identity)
-            .take_while(move |identity| identity.shard(shards) == shard)
+        let later = self.fresh.keys_from(IdentityHash::first_of_shard(shard, shards));
+        later.take_while(move |identity| identity.shard(shards) == shard)
     }
 
     fn on_seen(&mut self, identity: IdentityHash, now: Duration) -> bool {
-        if self.read.binary_search(&identity).is_ok() {
+        if identity.is_in(&self.read) {
             return false;
         }
-        let seen = self.fresh.entry(identity);
-        let new = matches!(seen, std::collections::btree_map::Entry::Vacant(_));
-        let seen = seen.or_insert(now);
-        *seen = now.max(*seen);
-        new
+        if let Some(seen) = self.fresh.get_mut(identity) {
+            *seen = now.max(*seen);
+            return false;
+        }
+        self.fresh.insert(identity, now);
+        true
     }
 
     fn on_read(
@@ -340,8 +344,7 @@ impl Known {
         read.shrink_to_fit();
         self.read = read;
         let read = &self.read;
-        self.fresh
-            .retain(|identity, seen| *seen == FOR_EVER || read.binary_search(identity).is_err());
+        self.fresh.retain(|identity, seen| *seen == FOR_EVER || !identity.is_in(read));
         self.agents = NameList::new(&agents);
         // The reading may have passed the server of a service before that had started.
         self.started.retain(|_, found| *found >= began);

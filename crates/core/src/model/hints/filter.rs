@@ -35,6 +35,22 @@ impl IdentityHash {
         Self(mix(hash::fnv1a(identity.as_bytes())))
     }
 
+    /// Returns true if a sorted list has this hash.
+    ///
+    /// Hashes are spread evenly, so their values show about where they are. That saves most steps of a
+    /// binary search, each of which waits for memory in a large list.
+    pub(crate) fn is_in(self, sorted: &[Self]) -> bool {
+        const NEAR: usize = 32;
+        let place = |hash: Self| ((u128::from(hash.0) * sorted.len() as u128) >> 64) as usize;
+        let guess = place(self);
+        let Some(&found) = sorted.get(guess) else { return false };
+        // The hash that is there shows how far its neighbours are from their places.
+        let better = (2 * guess).saturating_sub(place(found));
+        let near = sorted.get(better.saturating_sub(NEAR)..better + NEAR);
+        let near = near.filter(|near| (near.first()..=near.last()).contains(&Some(&self)));
+        near.unwrap_or(sorted).binary_search(&self).is_ok()
+    }
+
     /// Returns the shard of this identity, out of `shards` (a power of two). The shard is the
     /// leading bits of the hash, so a sorted list of hashes is also sorted by shard.
     pub(crate) fn shard(self, shards: u16) -> u16 {
@@ -151,6 +167,16 @@ mod tests {
     fn false_positives(filter: &Filter, strangers: &[IdentityHash]) -> f64 {
         let wrong = strangers.iter().filter(|stranger| filter.may_hold(**stranger)).count();
         wrong as f64 / strangers.len() as f64
+    }
+
+    #[test]
+    fn search_finds_exactly_the_members_of_even_and_uneven_lists() {
+        let crowded = (0..500).map(IdentityHash).chain([IdentityHash(u64::MAX)]).collect();
+        for mut list in [Vec::new(), nodes(1, "eu"), nodes(70, "eu"), nodes(5000, "eu"), crowded] {
+            list.sort_unstable();
+            assert!(list.iter().all(|member| member.is_in(&list)));
+            assert!(!nodes(500, "us").iter().any(|stranger| stranger.is_in(&list)));
+        }
     }
 
     mod slow {

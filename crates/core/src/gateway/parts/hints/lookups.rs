@@ -219,7 +219,7 @@ impl Hinting {
         let own = self
             .local
             .collectives()
-            .map(|(_, known)| (known.read().len() + known.fresh().len()) as u64);
+            .map(|(_, known)| (known.read().len() + known.fresh_len()) as u64);
         let advertised = view.adverts.hints().of_region(view.region());
         let advertised = advertised.flat_map(|(_, hints)| hints.collectives());
         own.chain(advertised.map(|(_, index)| index.hints.identities))

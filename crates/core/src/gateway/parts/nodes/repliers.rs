@@ -8,7 +8,10 @@ use std::{
 
 use antiphon_wire::Collective;
 
-use crate::{IdentityHash, model::node_summary::KNOWN_FOR};
+use crate::{
+    IdentityHash,
+    model::{hints::identity_map::IdentityMap, node_summary::KNOWN_FOR},
+};
 
 /// Limit on the nodes, over all collectives. Beyond it, a node is noted only if no other one runs in its
 /// collective, and replaces the stopped ones there.
@@ -28,7 +31,7 @@ pub(super) struct Repliers {
 
 #[derive(Debug, Default)]
 struct Group {
-    nodes: BTreeMap<IdentityHash, Replier>,
+    nodes: IdentityMap<Replier>,
     /// The number of those that have not announced their stop.
     running: usize,
 }
@@ -64,7 +67,7 @@ impl Repliers {
     ) -> bool {
         let group = self.collectives.entry(collective.clone()).or_default();
         let was_idle = group.running == 0;
-        if let Some(known) = group.nodes.get_mut(&node) {
+        if let Some(known) = group.nodes.get_mut(node) {
             known.replied = now;
             let runs_again =
                 known.stopped.take_if(|stopped| *stopped + LATE_REPLY <= now).is_some();
@@ -86,7 +89,7 @@ impl Repliers {
     pub(super) fn set_stopped(&mut self, node: IdentityHash, stopped: Option<Duration>) -> bool {
         let mut has_changed = false;
         for group in self.collectives.values_mut() {
-            let Some(known) = group.nodes.get_mut(&node) else { continue };
+            let Some(known) = group.nodes.get_mut(node) else { continue };
             let others = group.running - usize::from(known.stopped.is_none());
             has_changed |= others == 0 && known.stopped.is_none() != stopped.is_none();
             known.stopped = stopped;
