@@ -23,15 +23,16 @@ use memchr::memchr3;
 /// Length of the shortest text that is replaced. For shorter texts, the length fields cost more
 /// than is saved.
 const TEXT_BYTES_MIN: usize = 24;
-/// Number of characters that are checked before a text is decoded as hexadecimal.
-const HEX_LOOK: usize = 16;
 /// Deepest nesting of packed contents. Choria's messages have three levels: transport, secure reply
 /// and reply.
-const DEPTH_MAX: u8 = 6;
+const DEPTH_MAX: usize = 6;
 /// Limit on the bytes of a length, which then has 63 bits.
 const LENGTH_BYTES_MAX: usize = 9;
 /// The bit in `kind` that is set if the content is also packed.
 const NESTED: u8 = 0x10;
+
+/// A buffer for the decoded content at each level of nesting. All texts of a level use it in turn.
+type Levels = [Vec<u8>; DEPTH_MAX];
 
 /// The error for bytes that [`pack`] did not create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -68,7 +69,7 @@ enum Encoding {
 /// Packs `plain` and appends the result to `packed`. The result is at most 10 bytes longer than
 /// `plain`, and usually much shorter.
 pub fn pack(plain: &[u8], packed: &mut Vec<u8>) {
-    let rest = put_texts(plain, packed, 0);
+    let rest = put_texts(plain, packed, &mut Levels::default());
     put(rest, packed);
 }
 
@@ -77,19 +78,22 @@ pub fn pack(plain: &[u8], packed: &mut Vec<u8>) {
 /// Returns an error if [`pack`] did not create `packed`, or if the result is too long. `plain` then
 /// contains a part of the result.
 pub fn unpack(packed: &[u8], plain: &mut Vec<u8>, bytes_max: usize) -> Result<(), UnpackError> {
-    unpack_at(packed, plain, plain.len().saturating_add(bytes_max), 0)
+    unpack_at(packed, plain, plain.len().saturating_add(bytes_max), &mut Levels::default())
 }
 
 /// Packs `plain` up to the end of its last encoded text, and returns the rest.
-fn put_texts<'a>(plain: &'a [u8], packed: &mut Vec<u8>, depth: u8) -> &'a [u8] {
+fn put_texts<'a>(plain: &'a [u8], packed: &mut Vec<u8>, levels: &mut [Vec<u8>]) -> &'a [u8] {
+    let Some((bytes, deeper)) = levels.split_first_mut() else { return plain };
     let mut rest = plain;
     let mut from = 0;
     while let Some(text) = next_text(rest, from) {
         from = text.end;
-        let Some((encoding, bytes)) = rest.get(text.clone()).and_then(decode) else { continue };
+        let Some(encoding) = rest.get(text.clone()).and_then(|text| decode(text, bytes)) else {
+            continue;
+        };
         let (before, after) = rest.split_at(text.start);
         put(before, packed);
-        put_content(encoding, &bytes, packed, depth);
+        put_content(encoding, bytes, packed, deeper);
         rest = after.get(text.len()..).unwrap_or_default();
         from = 0;
     }
@@ -107,13 +111,12 @@ fn length_digits(length: usize) -> impl Iterator<Item = u8> {
 }
 
 /// Appends the kind, the length and the content of a decoded text.
-fn put_content(encoding: Encoding, bytes: &[u8], packed: &mut Vec<u8>, depth: u8) {
+fn put_content(encoding: Encoding, bytes: &[u8], packed: &mut Vec<u8>, deeper: &mut [Vec<u8>]) {
     let kind_at = packed.len();
     packed.push(encoding as u8);
     packed.extend(length_digits(bytes.len()));
     let content_at = packed.len();
-    let may_nest = encoding != Encoding::Hex && depth + 1 < DEPTH_MAX;
-    let rest = if may_nest { put_texts(bytes, packed, depth + 1) } else { bytes };
+    let rest = if encoding == Encoding::Hex { bytes } else { put_texts(bytes, packed, deeper) };
     if rest.len() == bytes.len() {
         return packed.extend_from_slice(bytes);
     }
@@ -162,19 +165,21 @@ const LETTERS: [bool; 256] = {
     letters
 };
 
-/// Decodes a text if it is in canonical form, so that encoding returns the same text. The decoders
-/// reject other forms (RFC 4648, section 3.5): wrong padding, letters of another alphabet, and
-/// unused bits that are set.
-fn decode(text: &[u8]) -> Option<(Encoding, Vec<u8>)> {
-    if let Some(bytes) = decode_hex(text) {
-        return Some((Encoding::Hex, bytes));
-    }
-    let (encoding, bytes) = match STANDARD.decode_to_vec(text) {
-        Ok(bytes) => (Encoding::Base64, bytes),
-        Err(_) => (Encoding::Base64Url, URL_SAFE_NO_PAD.decode_to_vec(text).ok()?),
-    };
-    debug_assert!(stands_for(text, encoding, &bytes), "the decoder is strict");
-    Some((encoding, bytes))
+/// Replaces `bytes` with the decoded text if that is in canonical form, so that encoding returns the
+/// same text. The decoders reject other forms (RFC 4648, section 3.5): wrong padding, letters of another
+/// alphabet, and unused bits that are set.
+fn decode(text: &[u8], bytes: &mut Vec<u8>) -> Option<Encoding> {
+    let encoding =
+        [Encoding::Hex, Encoding::Base64, Encoding::Base64Url].into_iter().find(|encoding| {
+            bytes.clear();
+            match encoding {
+                Encoding::Hex => decode_hex(text, bytes).is_some(),
+                Encoding::Base64 => STANDARD.decode_append(text, bytes).is_ok(),
+                Encoding::Base64Url => URL_SAFE_NO_PAD.decode_append(text, bytes).is_ok(),
+            }
+        })?;
+    debug_assert!(stands_for(text, encoding, bytes), "the decoder is strict");
+    Some(encoding)
 }
 
 fn stands_for(text: &[u8], encoding: Encoding, bytes: &[u8]) -> bool {
@@ -203,18 +208,12 @@ fn encode(encoding: Encoding, bytes: &[u8], text: &mut Vec<u8>) {
     }
 }
 
-fn decode_hex(text: &[u8]) -> Option<Vec<u8>> {
-    // Most texts are not hexadecimal. Check the first characters before allocating memory.
-    if !text.len().is_multiple_of(2)
-        || !text.iter().take(HEX_LOOK).all(|digit| nibble(*digit).is_some())
-    {
-        return None;
-    }
-    let mut bytes = Vec::with_capacity(text.len() / 2);
-    for [high, low] in text.as_chunks().0 {
+fn decode_hex(text: &[u8], bytes: &mut Vec<u8>) -> Option<()> {
+    let (pairs, []) = text.as_chunks() else { return None };
+    for [high, low] in pairs {
         bytes.push(nibble(*high)? << 4 | nibble(*low)?);
     }
-    Some(bytes)
+    Some(())
 }
 
 fn nibble(digit: u8) -> Option<u8> {
@@ -233,7 +232,7 @@ fn unpack_at(
     mut packed: &[u8],
     plain: &mut Vec<u8>,
     len_max: usize,
-    depth: u8,
+    levels: &mut [Vec<u8>],
 ) -> Result<(), UnpackError> {
     loop {
         put_bounded(take(&mut packed)?, plain, len_max)?;
@@ -243,11 +242,14 @@ fn unpack_at(
         let encoding = Encoding::try_from(kind & !NESTED)?;
         if kind & NESTED == 0 {
             put_text(encoding, content, plain, len_max)?;
-        } else if depth + 1 < DEPTH_MAX {
+        } else if let Some((bytes, deeper)) = levels.split_first_mut()
+            && !deeper.is_empty()
+        {
+            bytes.clear();
             // Base64 in the content makes the result longer.
-            let mut bytes = Vec::with_capacity(content.len() * 4 / 3);
-            unpack_at(content, &mut bytes, len_max.saturating_sub(plain.len()), depth + 1)?;
-            put_text(encoding, &bytes, plain, len_max)?;
+            bytes.reserve(content.len() * 4 / 3);
+            unpack_at(content, bytes, len_max.saturating_sub(plain.len()), deeper)?;
+            put_text(encoding, bytes, plain, len_max)?;
         } else {
             return Err(UnpackError::Kind { kind: *kind });
         }

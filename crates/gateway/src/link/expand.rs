@@ -94,9 +94,9 @@ impl Expander {
     fn decompress(&mut self, compressed: &[u8], stated: usize) -> Result<Vec<u8>, ExpandError> {
         let context = self.context.as_mut().ok_or(ExpandError::NoWindow)?;
         // One byte more than stated, to detect a stream that is longer than stated.
-        let mut packed = vec![0; stated + 1];
+        let mut packed = Vec::with_capacity(stated + 1);
         let mut input = InBuffer::around(compressed);
-        let mut output = OutBuffer::around(packed.as_mut_slice());
+        let mut output = OutBuffer::around(&mut packed);
         loop {
             let (read, written) = (input.pos(), output.pos());
             context
@@ -110,7 +110,6 @@ impl Expander {
         if actual != stated || input.pos() != compressed.len() {
             return Err(ExpandError::PackedBytes { stated, actual });
         }
-        packed.truncate(stated);
         Ok(packed)
     }
 }
