@@ -145,9 +145,10 @@ fn escape_len(bytes: &[u8]) -> Option<usize> {
 fn unescape(body: &str) -> String {
     let mut out = String::with_capacity(body.len());
     let mut rest = body;
-    while let Some((plain, escape)) = rest.split_once('\\') {
+    while let Some(at) = memchr::memchr(b'\\', rest.as_bytes()) {
+        let (plain, escape) = rest.split_at(at);
         out.push_str(plain);
-        let (c, after) = unescape_one(escape);
+        let (c, after) = unescape_one(escape.get(1..).unwrap_or_default());
         out.push(c);
         rest = after;
     }
