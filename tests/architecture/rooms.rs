@@ -15,6 +15,7 @@ const CRATES: &[(&str, &[&str])] = &[
         "gateway",
         &[
             "clock",
+            "json",
             "users",
             "record",
             "link",
@@ -36,6 +37,7 @@ const CRATES: &[(&str, &[&str])] = &[
         "cli",
         &[
             "suggest",
+            "runtime",
             "failure",
             "output",
             "context",

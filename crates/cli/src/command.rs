@@ -18,26 +18,22 @@ pub mod region;
 pub mod sim;
 pub mod version;
 
-use std::{io, process::ExitCode};
+use std::process::ExitCode;
 
 use antiphon_host::log::{self, FlushOnDrop};
-use tokio::runtime::{Builder, Runtime};
 use tracing_subscriber::EnvFilter;
 
+pub(crate) use crate::runtime::runtime;
 use crate::{Exit, Failure};
 
 /// The environment variable that sets the log filter.
 const LOG_FILTER_VARIABLE: &str = "ANTIPHON_LOG";
 
-pub(crate) fn runtime() -> io::Result<Runtime> {
-    Builder::new_multi_thread().enable_all().build()
-}
-
 /// Runs an asynchronous command to its end.
 pub(crate) fn block_on(
     command: impl Future<Output = Result<Exit, Failure>>,
 ) -> Result<ExitCode, Failure> {
-    runtime()?.block_on(Box::pin(command)).map(Into::into)
+    runtime()?.block_on(command).map(Into::into)
 }
 
 /// Sends the logs of a long-running command to standard error. The filter comes from

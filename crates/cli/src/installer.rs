@@ -53,7 +53,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     }
     folder::require_root()?;
     let folder = Folder::of_service()?;
-    tokio::runtime::Runtime::new()?.block_on(Box::pin(install(args, &folder)))
+    crate::runtime::runtime()?.block_on(install(args, &folder))
 }
 
 async fn install(args: &Args, folder: &Folder) -> Result<Exit, Failure> {

@@ -26,6 +26,7 @@ pub mod output;
 pub mod replay;
 pub mod resource;
 mod run;
+mod runtime;
 pub mod simulation;
 pub mod source;
 mod suggest;

@@ -12,7 +12,7 @@ mod rules;
 mod steps;
 mod task;
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
@@ -44,7 +44,6 @@ use crate::{
 /// The state machine of one gateway: what it knows, and every decision that it makes.
 ///
 /// No input makes it fail or panic. Everything that it keeps is bounded; see [`crate::Limits`].
-#[derive(Debug)]
 pub struct Gateway {
     config: Config,
     me: Creator,
@@ -314,6 +313,14 @@ impl Gateway {
 
     fn region(&self) -> &RegionId {
         self.view().region()
+    }
+}
+
+/// Shows only which gateway this is, because the code to print hundreds of collections would be in the
+/// program. [`Gateway::snapshot`] has the state.
+impl fmt::Debug for Gateway {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Gateway").field("me", &self.me).finish_non_exhaustive()
     }
 }
 

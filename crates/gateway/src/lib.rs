@@ -18,6 +18,7 @@ mod credentials;
 mod daemon;
 mod environment;
 pub mod gossip;
+pub mod json;
 pub mod link;
 mod nodes;
 mod operator;

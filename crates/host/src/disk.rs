@@ -27,6 +27,13 @@ struct Operation {
 /// Runs blocking work on a file, and lists it in [`stalled`] if it takes long. Blocks the calling
 /// task, but moves the other tasks of its thread elsewhere.
 pub fn access<T>(file: &Path, work: impl FnOnce() -> T) -> T {
+    let mut result = None;
+    access_boxed(file, Box::new(|| result = Some(work())));
+    result.expect("the work has run")
+}
+
+/// Does the work of [`access`]. It is not generic, because the runtime's part of it is large.
+fn access_boxed(file: &Path, work: Box<dyn FnOnce() + '_>) {
     let operation = Arc::new(Operation { file: file.to_owned(), started: Instant::now() });
     {
         let mut operations = locked(&OPERATIONS);

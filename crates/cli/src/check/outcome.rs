@@ -60,12 +60,16 @@ impl Outcome {
         findings: impl IntoIterator<Item = Finding>,
         looked_at: impl Into<String>,
     ) -> Self {
-        let mut findings: Vec<Finding> = findings.into_iter().collect();
+        Self::sorted(findings.into_iter().collect(), looked_at.into())
+    }
+
+    /// Does the work of [`Self::of`]. It is not generic, or each check would get its own copy of the sort.
+    fn sorted(mut findings: Vec<Finding>, good: String) -> Self {
         findings.sort_by(|finding, other| {
             other.severity.cmp(&finding.severity).then_with(|| finding.text.cmp(&other.text))
         });
         findings.dedup();
-        Self { findings, good: looked_at.into(), ..Self::default() }
+        Self { findings, good, ..Self::default() }
     }
 
     /// Adds what the check could not look at, if anything.

@@ -72,7 +72,7 @@ fn add(options: &AddOptions) -> Result<Exit, Failure> {
 }
 
 fn remove(options: &RemoveOptions) -> Result<Exit, Failure> {
-    let ended = runtime()?.block_on(Box::pin(cli::remove(options))).map_err(up_failure)?;
+    let ended = runtime()?.block_on(cli::remove(options)).map_err(up_failure)?;
     print(&format!("Region {} is removed. {ended}\n", options.region))?;
     Ok(Exit::Good)
 }

@@ -39,7 +39,7 @@ pub fn run(command: Command) -> Result<ExitCode, Failure> {
             let _last_lines = log_to_stderr();
             let options = Options { emulate, connections };
             let runtime = runtime()?;
-            let exit = runtime.block_on(Box::pin(run_nodes(config, options)));
+            let exit = runtime.block_on(run_nodes(config, options));
             // Dropping the runtime would wait for a hung disk without a limit.
             runtime.shutdown_timeout(antiphon_host::disk::EXIT_TIMEOUT);
             Ok(exit)

@@ -1,6 +1,7 @@
 //! Short descriptions of events and actions.
 
 use antiphon_core::{Action, DialTarget, Event, LinkFact, LinkOrder, Sequenced};
+use antiphon_gateway::json::to_value;
 use antiphon_gateway::record::Step;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -117,7 +118,7 @@ pub(super) fn without_payloads(what: &impl Serialize) -> Value {
             map.values_mut().for_each(shorten);
         }
     }
-    let mut value = serde_json::to_value(what).unwrap_or_default();
+    let mut value = to_value(what).unwrap_or_default();
     shorten(&mut value);
     value
 }
@@ -129,7 +130,7 @@ fn place(target: &DialTarget) -> String {
 
 /// Returns the name of the variant as words in lower case.
 fn kind(what: &impl Serialize) -> String {
-    let value = serde_json::to_value(what).unwrap_or_default();
+    let value = to_value(what).unwrap_or_default();
     let name = value.as_str().or_else(|| value.as_object()?.keys().next().map(String::as_str));
     let mut words = String::new();
     for letter in name.unwrap_or_default().chars() {

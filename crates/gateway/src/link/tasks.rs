@@ -2,6 +2,7 @@
 
 use std::future::Future;
 
+use futures_util::future::BoxFuture;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tracing::Instrument as _;
 
@@ -26,7 +27,10 @@ impl LinkTasks {
     ) {
         // Boxed, because each future around it would otherwise reserve memory for it twice: for its
         // argument, and for the future that it awaits.
-        let task = Box::pin(task);
+        self.spawn_boxed(name, Box::pin(task));
+    }
+
+    fn spawn_boxed(&self, name: &'static str, task: BoxFuture<'static, ()>) {
         let stop = self.stop.clone();
         let alarm = StopOnPanic { name, stop: self.stop.clone() };
         let run = async move {

@@ -6,6 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::json;
+
 /// The version of the format.
 pub const FORMAT: u32 = 1;
 
@@ -96,5 +98,5 @@ pub fn digest(actions: &[Action]) -> String {
 }
 
 pub(super) fn value(what: &impl Serialize) -> Value {
-    serde_json::to_value(what).unwrap_or_default()
+    json::to_value(what).unwrap_or_default()
 }

@@ -8,6 +8,7 @@ use std::{
 use antiphon_core::{Action, Event, Gateway, Now};
 
 use super::{Begin, End, FORMAT, Line, digest, kinds};
+use crate::json;
 
 /// The latest time in a recording: the year 10000. The state machine adds periods to the time, which
 /// must not overflow.
@@ -148,7 +149,7 @@ fn parse(bytes: &[u8]) -> Result<Line, serde_json::Error> {
         return Err(serde::de::Error::custom("its time is after the year 9999"));
     }
     if let Line::Begin(begin) = &line
-        && has_endless_period(&serde_json::to_value(&begin.config)?)
+        && has_endless_period(&json::to_value(&begin.config)?)
     {
         return Err(serde::de::Error::custom("a period of its configuration is too long"));
     }

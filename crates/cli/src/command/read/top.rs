@@ -73,7 +73,7 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
         runtime.block_on(show(terminal, &mut state, &mut received))
     });
     // Do not wait for a query that is still in progress.
-    runtime.shutdown_background();
+    runtime.shutdown_timeout(Duration::ZERO);
     ended
 }
 

@@ -100,10 +100,13 @@ impl RegionList {
         entries: impl IntoIterator<Item = impl Into<Arc<SignedEntry>>>,
         source: Source,
     ) -> Merged {
+        self.merge_shared(entries.into_iter().map(Into::into).collect(), source)
+    }
+
+    fn merge_shared(&mut self, mut entries: Vec<Arc<SignedEntry>>, source: Source) -> Merged {
         let mut used = self.weight(self.entries(), source);
         let mut before: BTreeMap<RegionId, Option<Record>> = BTreeMap::new();
         let mut refused = Vec::new();
-        let mut entries: Vec<Arc<SignedEntry>> = entries.into_iter().map(Into::into).collect();
         entries.sort_by_cached_key(|offered| self.turn_of(offered));
         for offered in entries {
             let region = offered.entry.region.clone();

@@ -18,7 +18,7 @@ use super::{
     folders::Folders,
     shares::{Asker, Slot},
 };
-use crate::shell::ShellHandle;
+use crate::{json, shell::ShellHandle};
 
 /// Limit for the size of an unpacked answer, in bytes.
 const UNPACKED_BYTES_MAX: u64 = 64 << 20;
@@ -41,7 +41,7 @@ pub(super) fn ready<Q: Question>(_: &Q, reply: Q::Reply) -> Work {
 
 /// Returns the work for a reply that takes too long to compute on the shell's loop.
 pub(super) fn blocking<Q: Question>(reply: impl FnOnce() -> Q::Reply + Send + 'static) -> Work {
-    Box::pin(on_thread(move || pack(&reply())))
+    Box::pin(on_thread(Box::new(move || pack(&reply()))))
 }
 
 /// Returns the work for a reply that has to be waited for.
@@ -50,24 +50,24 @@ pub(super) fn awaited<Q: Question>(
 ) -> Work {
     Box::pin(async move {
         let reply = reply.await?;
-        on_thread(move || pack(&reply)).await
+        on_thread(Box::new(move || pack(&reply))).await
     })
 }
 
 /// Returns the work for a report that must not show these folders.
 pub(super) fn without_folders(report: Box<Report>, folders: Folders) -> Work {
-    Box::pin(on_thread(move || {
-        let mut report = serde_json::to_value(report).map_err(|error| failed(&error))?;
+    Box::pin(on_thread(Box::new(move || {
+        let mut report = json::to_value(&*report).map_err(|error| failed(&error))?;
         folders.hide_in(&mut report);
         pack(&report)
-    }))
+    })))
 }
 
 /// Returns the work for the same reply in the form that an earlier command can read.
 pub(super) fn for_earlier(earlier: Earlier, work: Work) -> Work {
     Box::pin(async move {
         let packed = work.await?;
-        on_thread(move || translate(earlier, &packed)).await
+        on_thread(Box::new(move || translate(earlier, &packed))).await
     })
 }
 
@@ -80,7 +80,7 @@ pub(super) fn translate(earlier: Earlier, packed: &[u8]) -> Result<Bytes, String
 }
 
 async fn on_thread(
-    pack: impl FnOnce() -> Result<Bytes, String> + Send + 'static,
+    pack: Box<dyn FnOnce() -> Result<Bytes, String> + Send>,
 ) -> Result<Bytes, String> {
     spawn_blocking(pack).await.unwrap_or_else(|error| {
         tracing::error!(%error, "cannot pack an answer");
