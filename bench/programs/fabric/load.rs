@@ -173,7 +173,7 @@ async fn subscribe(commands: &mpsc::Sender<BrokerCommand>, number: u64, subject:
 
 async fn publish(commands: &mpsc::Sender<BrokerCommand>, messages: Vec<(String, bytes::Bytes)>) {
     for (subject, payload) in messages {
-        let publication = Publication { subject, headers: Vec::new(), payload };
+        let publication = Publication { subject, headers: Default::default(), payload };
         commands.send(BrokerCommand::Publish(publication)).await.expect("the connection is open");
     }
 }

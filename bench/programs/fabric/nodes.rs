@@ -99,7 +99,7 @@ async fn answer(
     let Some(data) = answers.data.get(node) else { return };
     let payload = question.answer(node, data);
     let publication =
-        Publication { subject: question.reply_to.clone(), headers: Vec::new(), payload };
+        Publication { subject: question.reply_to.clone(), headers: Default::default(), payload };
     commands.send(BrokerCommand::Publish(publication)).await.expect("the connection is open");
 }
 

@@ -63,6 +63,7 @@
 //! Works with nats-server 2.9 and later, and with Choria's broker, which embeds it.
 
 pub mod auth;
+mod batches;
 mod broker;
 pub mod budget;
 pub mod config;
@@ -85,6 +86,7 @@ pub mod stats;
 mod subscriptions;
 
 pub use auth::{Auth, AuthError, Secret};
+pub use batches::BatchReceiver;
 pub use broker::{Broker, connect};
 pub use budget::{MemoryBudget, MemoryPermit};
 pub use config::{BrokerConfig, ConfigError, TlsOptions};
@@ -94,8 +96,8 @@ pub use monitor::{
     MonitoredConnection, Monitors, Question, Routez, ServerState, Subscriber, Varz, VarzCluster,
 };
 pub use port::{
-    BarrierId, BrokerCommand, BrokerEvent, Delivery, Operation, Publication, RefusedPublish,
-    ServerInfo, SubscriptionId,
+    BarrierId, BrokerCommand, BrokerEvent, Delivery, Headers, Operation, Publication,
+    RefusedPublish, ServerInfo, SubscriptionId,
 };
 pub use readers::{Presence, Readers};
 pub use relay::{Relay, Relays};

@@ -4,6 +4,8 @@
 //! Two enums and two bounded channels, so that the real adapter, the in-memory one and a recording
 //! are interchangeable.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use crate::budget::MemoryPermit;
@@ -66,13 +68,16 @@ pub enum BrokerCommand {
     Close,
 }
 
+/// The NATS headers of a publication, as names and values. Many publications can share them.
+pub type Headers = Arc<[(String, String)]>;
+
 /// A message to publish.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publication {
     /// A NATS subject without wildcards.
     pub subject: String,
     /// NATS headers, in order. If there are none, a plain message is sent.
-    pub headers: Vec<(String, String)>,
+    pub headers: Headers,
     /// The payload. Together with the headers, at most the server's `max_payload`.
     pub payload: Bytes,
 }

@@ -4,6 +4,7 @@ use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    batches::BatchReceiver,
     port::{BrokerCommand, BrokerEvent, SubscriptionId},
     state::{AdapterState, Offline},
 };
@@ -24,7 +25,7 @@ pub(crate) struct PortEnd {
 /// again, so that commands keep their order.
 #[derive(Debug)]
 pub(crate) struct CommandReceiver {
-    commands: mpsc::Receiver<BrokerCommand>,
+    commands: BatchReceiver<BrokerCommand>,
     waiting: Option<BrokerCommand>,
 }
 
@@ -60,7 +61,7 @@ impl CommandReceiver {
 
     /// Returns the next command, if there is one already.
     pub(crate) fn try_next(&mut self) -> Option<BrokerCommand> {
-        self.waiting.take().or_else(|| self.commands.try_recv().ok())
+        self.waiting.take().or_else(|| self.commands.try_recv())
     }
 
     pub(crate) fn put_back(&mut self, command: BrokerCommand) {
@@ -99,7 +100,7 @@ impl PortEnd {
         state: AdapterState,
         shutdown: CancellationToken,
     ) -> Self {
-        let commands = CommandReceiver { commands, waiting: None };
+        let commands = CommandReceiver { commands: commands.into(), waiting: None };
         Self { commands, state, events: EventSender { events, messages: None, shutdown } }
     }
 

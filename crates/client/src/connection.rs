@@ -203,7 +203,7 @@ impl Connection {
         subject: String,
         payload: Bytes,
     ) -> Result<(), ConnectionError> {
-        let publication = Publication { subject, headers: Vec::new(), payload };
+        let publication = Publication { subject, headers: Default::default(), payload };
         self.send(BrokerCommand::Publish(publication)).await
     }
 

@@ -82,7 +82,7 @@ pub(crate) use broker::{BEACON_PREFIX, BrokerOut};
 pub(crate) use buckets::Buckets;
 pub(crate) use copies::copy_nodes;
 pub(crate) use expected::ExpectedStorage;
-pub(crate) use inputs::Inputs;
+pub(crate) use inputs::{Inputs, Timer};
 pub(crate) use interest::{InterestOut, interest};
 pub(crate) use names::NameFetches;
 pub use orders::OrdersFileError;
@@ -258,7 +258,7 @@ impl Shell {
                 idle = false;
             }
             if !self.state.stopping
-                && let Ok(event) = self.inputs.broker.try_recv()
+                && let Some(event) = self.inputs.broker.try_recv()
             {
                 self.on_broker(event);
                 idle = false;
@@ -270,11 +270,11 @@ impl Shell {
         false
     }
 
-    fn next_deadline(&self) -> Option<Instant> {
+    fn next_deadline(&self) -> Instant {
         let core = self.core.next_deadline();
         let link = self.state.open_links.next_deadline().map(|unix| self.until(unix));
-        let sample = Some(self.state.rates.next_deadline());
-        [core, link, sample].into_iter().flatten().min().map(|mono| self.clock.at(mono))
+        let sample = self.state.rates.next_deadline();
+        self.clock.at([core, link].into_iter().flatten().fold(sample, Duration::min))
     }
 
     /// Converts a moment of the wall clock to core time.

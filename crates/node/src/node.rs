@@ -85,7 +85,7 @@ pub(crate) struct Outgoing {
 
 impl From<Outgoing> for Publication {
     fn from(Outgoing { subject, payload }: Outgoing) -> Self {
-        Self { subject, headers: Vec::new(), payload }
+        Self { subject, headers: Default::default(), payload }
     }
 }
 

@@ -133,7 +133,7 @@ impl Client {
 
     pub async fn publish(&self, subject: &str, payload: impl Into<Bytes>) {
         let (subject, payload) = (subject.to_owned(), payload.into());
-        let publication = Publication { subject, headers: Vec::new(), payload };
+        let publication = Publication { subject, headers: Default::default(), payload };
         self.send(BrokerCommand::Publish(publication)).await;
     }
 

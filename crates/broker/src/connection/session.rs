@@ -236,7 +236,7 @@ impl Session {
             BrokerCommand::Unsubscribe { id } => self.leave(id, state),
             BrokerCommand::Publish(publication) => self.publish(publication, None, state),
             BrokerCommand::Request { subject, reply, payload } => {
-                let publication = Publication { subject, headers: Vec::new(), payload };
+                let publication = Publication { subject, headers: Default::default(), payload };
                 self.publish(publication, Some(&reply), state);
             }
             BrokerCommand::Barrier { id } | BrokerCommand::ReadBarrier { id } => {

@@ -87,7 +87,7 @@ impl MemoryConnection {
                 exchange.publish_from(self.id, &publication, None);
             }
             Some(BrokerCommand::Request { subject, reply, payload }) => {
-                let publication = Publication { subject, headers: Vec::new(), payload };
+                let publication = Publication { subject, headers: Default::default(), payload };
                 exchange.publish_from(self.id, &publication, Some(&reply));
             }
             Some(BrokerCommand::Barrier { id } | BrokerCommand::ReadBarrier { id }) => {
@@ -134,5 +134,5 @@ fn delivery(
     permit: MemoryPermit,
 ) -> Delivery {
     let Publication { subject, headers, payload } = publication;
-    Delivery { subscription, subject, reply, headers, payload, permit }
+    Delivery { subscription, subject, reply, headers: headers.to_vec(), payload, permit }
 }

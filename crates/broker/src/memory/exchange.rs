@@ -219,7 +219,8 @@ impl Exchange {
             && takers.is_empty()
         {
             let subject = reply.to_owned();
-            let no_responders = Publication { subject, headers: Vec::new(), payload: Bytes::new() };
+            let no_responders =
+                Publication { subject, headers: Default::default(), payload: Bytes::new() };
             return self.publish(&no_responders);
         }
         for (id, subscription) in takers {

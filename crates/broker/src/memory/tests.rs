@@ -10,7 +10,7 @@ const ONE: SubscriptionId = SubscriptionId(1);
 
 fn publication(subject: &str, payload: &str) -> Publication {
     let payload = Bytes::copy_from_slice(payload.as_bytes());
-    Publication { subject: subject.to_owned(), headers: Vec::new(), payload }
+    Publication { subject: subject.to_owned(), headers: Default::default(), payload }
 }
 
 fn subscribe(subject: &str, group: Option<&str>) -> BrokerCommand {
@@ -138,7 +138,7 @@ async fn what_breaks_a_rule_of_the_protocol_is_refused() {
     let large = publication("a", &"x".repeat(MAX_PAYLOAD + 1));
     assert_eq!(refused(&large), RefusedPublish::TooLarge { max_payload: MAX_PAYLOAD });
     let mut odd = publication("a", "");
-    odd.headers.push(("a b".to_owned(), String::new()));
+    odd.headers = [("a b".to_owned(), String::new())].into();
     assert_eq!(refused(&odd), RefusedPublish::BadHeaders);
 }
 

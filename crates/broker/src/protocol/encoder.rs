@@ -154,7 +154,11 @@ mod tests {
     }
 
     fn publication(headers: Vec<(String, String)>) -> Publication {
-        Publication { subject: "a.b".to_owned(), headers, payload: Bytes::from_static(b"hello") }
+        Publication {
+            subject: "a.b".to_owned(),
+            headers: headers.into(),
+            payload: Bytes::from_static(b"hello"),
+        }
     }
 
     #[test]

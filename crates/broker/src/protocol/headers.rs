@@ -40,6 +40,9 @@ pub(super) fn encode(headers: &[(String, String)], buffer: &mut BytesMut) {
 /// Parses a header block. Invalid lines are skipped, and invalid UTF-8 is replaced, because the
 /// payload matters more than a malformed header.
 pub(crate) fn decode(block: &[u8]) -> Vec<(String, String)> {
+    if block.is_empty() {
+        return Vec::new();
+    }
     let text = String::from_utf8_lossy(block);
     let lines = text.split("\r\n").skip(1).filter_map(|line| line.split_once(':'));
     lines.map(|(name, value)| (name.to_owned(), value.trim().to_owned())).collect()

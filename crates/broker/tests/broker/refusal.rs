@@ -91,7 +91,7 @@ async fn headers_arrive_as_they_were_sent() {
         ("Second".to_owned(), "a: b".to_owned()),
     ];
     let (subject, payload) = ("a".to_owned(), Bytes::from_static(b"x"));
-    let publication = Publication { subject, headers: headers.clone(), payload };
+    let publication = Publication { subject, headers: headers.clone().into(), payload };
     client.send(BrokerCommand::Publish(publication)).await;
     let delivery = client.message().await;
     assert_eq!((delivery.headers, &delivery.payload[..]), (headers, &b"x"[..]));

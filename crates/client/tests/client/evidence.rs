@@ -66,7 +66,7 @@ pub(crate) async fn gateway_with_lists(
             let reply = |payload: Vec<u8>| {
                 let subject = message.reply.clone().unwrap();
                 let publication =
-                    Publication { subject, headers: Vec::new(), payload: payload.into() };
+                    Publication { subject, headers: Default::default(), payload: payload.into() };
                 commands.send(BrokerCommand::Publish(publication))
             };
             let question = match Question::decode(&message.payload).unwrap() {

@@ -6,6 +6,7 @@ use antiphon_core::{Gateway, GatewayState, Hello, Member, Now};
 use antiphon_errors::with_sources;
 use antiphon_identity::vault::Keeper;
 use antiphon_proto::Greeting;
+use futures_util::FutureExt as _;
 use tokio::{
     net::TcpListener,
     sync::{mpsc, watch},
@@ -33,8 +34,8 @@ use crate::{
     record::{Begin, Recorder},
     shell::{
         BrokerOut, Buckets, ExpectedStorage, Inputs, NameFetches, OrderStorage, Regions,
-        Reloadable, Reloads, Shell, ShellError, ShellHandle, State, TaskSlot, TrustUsers, answers,
-        copy_nodes, interest, verifier_pool,
+        Reloadable, Reloads, Shell, ShellError, ShellHandle, State, TaskSlot, Timer, TrustUsers,
+        answers, copy_nodes, interest, verifier_pool,
     },
 };
 
@@ -203,7 +204,8 @@ impl Builder {
             certificates,
             enrolment,
             inputs: Inputs {
-                broker: broker.events,
+                timer: Timer::default(),
+                broker: broker.events.into(),
                 links: link_events,
                 gossip: gossip_events,
                 interest: interest_events,
@@ -341,7 +343,8 @@ impl Builder {
         name: &'static str,
         task: impl Future<Output = Result<(), ShellError>> + Send + 'static,
     ) {
-        let id = self.tasks.spawn(task).id();
+        // Boxed, so that the runtime's code for a task is compiled once, and not for each future.
+        let id = self.tasks.spawn(task.boxed()).id();
         self.task_names.insert(id, name);
     }
 }

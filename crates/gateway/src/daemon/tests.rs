@@ -200,8 +200,11 @@ impl Fabric {
 
 /// Publishes a message as a client.
 fn publish(bus: &MemoryBroker, subject: &str, payload: impl Into<bytes::Bytes>) {
-    let message =
-        Publication { subject: subject.to_owned(), headers: Vec::new(), payload: payload.into() };
+    let message = Publication {
+        subject: subject.to_owned(),
+        headers: Default::default(),
+        payload: payload.into(),
+    };
     bus.publish(&message).unwrap();
 }
 

@@ -244,14 +244,17 @@ impl<'a> Probe<'a> {
         let mut real_subject = BTreeMap::new();
         for test in tries {
             let headers = vec![(MARK.to_owned(), mark.clone())];
-            let publication =
-                Publication { subject: test.subject.clone(), headers, payload: "{}".into() };
+            let publication = Publication {
+                subject: test.subject.clone(),
+                headers: headers.into(),
+                payload: "{}".into(),
+            };
             self.send(BrokerCommand::Publish(publication)).await?;
             real_subject.insert(test.subject, test.real_subject);
         }
         let (subject, payload) = beacon(config, clock)?;
         real_subject.insert(subject.clone(), subject.clone());
-        let publication = Publication { subject, headers: Vec::new(), payload };
+        let publication = Publication { subject, headers: Default::default(), payload };
         self.send(BrokerCommand::Publish(publication)).await?;
         self.tried.tried += real_subject.len() as u64;
         self.barrier().await?;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use antiphon_admin::BrokerCounts;
 use antiphon_broker::{
-    BarrierId, BrokerCommand, BrokerEvent, Delivery, MemoryBudget, Operation, Publication, Readers,
-    RefusedPublish, ServerInfo, Stats, SubscriptionId,
+    BarrierId, BrokerCommand, BrokerEvent, Delivery, Headers, MemoryBudget, Operation, Publication,
+    Readers, RefusedPublish, ServerInfo, Stats, SubscriptionId,
 };
 use antiphon_core::{Alarm, BrokerInfo, DropReason, Event, FromBroker, MARK};
 use antiphon_wire::reach;
@@ -33,6 +33,8 @@ pub(crate) struct BrokerOut {
     /// The open barrier, and when it was requested. The core requests one at a time.
     barrier: Option<(BarrierId, Instant)>,
     latency: Histogram,
+    /// The headers of the last marked publication. All messages of a frame have the same.
+    marked: Headers,
     pub(super) budget: MemoryBudget,
     pub(super) readers: Readers,
     pub(super) stats: Arc<Stats>,
@@ -53,6 +55,7 @@ impl BrokerOut {
             commands,
             barrier: None,
             latency,
+            marked: Headers::default(),
             budget,
             readers: Readers::default(),
             stats,
@@ -108,7 +111,10 @@ impl BrokerOut {
     }
 
     pub(super) fn publish(&mut self, subject: String, mark: &str, payload: Bytes) -> Option<Event> {
-        let headers = vec![(MARK.to_owned(), mark.to_owned())];
+        if self.marked.first().is_none_or(|(_, last)| last != mark) {
+            self.marked = [(MARK.to_owned(), mark.to_owned())].into();
+        }
+        let headers = Headers::clone(&self.marked);
         self.submit(BrokerCommand::Publish(Publication { subject, headers, payload }))
     }
 
@@ -132,7 +138,11 @@ impl BrokerOut {
     /// Publishes a beacon, or an answer to a client. Neither came from another region, so it carries no
     /// mark. Its loss does no harm, because both are repeated.
     pub(super) fn publish_unmarked(&mut self, subject: String, payload: Bytes) {
-        self.submit(BrokerCommand::Publish(Publication { subject, headers: Vec::new(), payload }));
+        self.submit(BrokerCommand::Publish(Publication {
+            subject,
+            headers: Default::default(),
+            payload,
+        }));
     }
 
     pub(super) fn close(&mut self) {

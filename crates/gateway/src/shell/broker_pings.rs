@@ -152,7 +152,7 @@ impl Shell {
         {
             self.broker.offer(BrokerCommand::Publish(Publication {
                 subject: format!("{prefix}{sender}.pong.{}", self.config.gateway),
-                headers: Vec::new(),
+                headers: Default::default(),
                 payload: Bytes::from_static(b"pong"),
             }));
         }

@@ -1,11 +1,13 @@
 //! The queues from which the loop takes its inputs.
 
-use antiphon_broker::BrokerEvent;
+use std::pin::Pin;
+
+use antiphon_broker::{BatchReceiver, BrokerEvent};
 use antiphon_core::Event;
 use antiphon_identity::Credentials;
 use tokio::{
     sync::mpsc,
-    time::{Instant, sleep_until},
+    time::{Instant, Sleep, sleep_until},
 };
 
 use super::{Query, Verdict};
@@ -16,7 +18,8 @@ use crate::{
 
 /// The queues from which the loop takes its inputs.
 pub(crate) struct Inputs {
-    pub(crate) broker: mpsc::Receiver<BrokerEvent>,
+    pub(crate) timer: Timer,
+    pub(crate) broker: BatchReceiver<BrokerEvent>,
     pub(crate) links: LinkEvents,
     pub(crate) gossip: mpsc::Receiver<GossipEvent>,
     /// The subscription lists that were read; `None` without monitoring ports.
@@ -41,7 +44,7 @@ pub(super) enum Input {
 
 impl Inputs {
     /// Waits for the next input, or until `deadline`.
-    pub(super) async fn next(&mut self, deadline: Option<Instant>) -> Input {
+    pub(super) async fn next(&mut self, deadline: Instant) -> Input {
         let interest = &mut self.interest;
         let interest = async {
             match interest {
@@ -50,9 +53,7 @@ impl Inputs {
             }
         };
         tokio::select! {
-            () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
-                Input::Deadline
-            }
+            () = self.timer.at(deadline) => Input::Deadline,
             event = self.broker.recv() => Input::Broker(event),
             event = self.links.recv() => Input::Link(event),
             Some(event) = self.gossip.recv() => Input::Gossip(event),
@@ -61,5 +62,20 @@ impl Inputs {
             Some(credentials) = self.renewals.recv() => Input::Renewed(credentials),
             Some(verdict) = self.verdicts.recv() => Input::Verdict(verdict),
         }
+    }
+}
+
+/// The loop's timer. It is kept between inputs, because most of them leave the deadline as it is, and
+/// setting a timer takes a lock and may wake another thread.
+#[derive(Default)]
+pub(crate) struct Timer(Option<Pin<Box<Sleep>>>);
+
+impl Timer {
+    fn at(&mut self, deadline: Instant) -> Pin<&mut Sleep> {
+        let sleep = self.0.get_or_insert_with(|| Box::pin(sleep_until(deadline)));
+        if sleep.deadline() != deadline {
+            sleep.as_mut().reset(deadline);
+        }
+        sleep.as_mut()
     }
 }

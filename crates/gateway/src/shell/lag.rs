@@ -13,6 +13,11 @@ use super::{InterestOut, Shell};
 /// core finishes its current work.
 const HEADROOM_BYTES_MAX: usize = 16 << 20;
 
+/// A lag begins when more than one part in this many of the intake is held.
+const LAG_BEGINS: usize = 16;
+/// It ends at a lower level, so that it does not change with each message.
+const LAG_ENDS: usize = 64;
+
 /// The state of the intake.
 #[derive(Clone, Copy, Debug)]
 struct Intake {
@@ -24,7 +29,12 @@ struct Intake {
 impl Shell {
     /// Reports a change of the lag, before an event of the broker is handled.
     pub(super) fn follow_lag(&mut self) {
-        let intake = Intake::of(&self.broker.budget);
+        let budget = &self.broker.budget;
+        // Nearly all events end here, before the lock and the clock that the whole state needs.
+        if self.state.lag == Lag::None && budget.held_bytes() <= budget.bytes_max() / LAG_BEGINS {
+            return;
+        }
+        let intake = Intake::of(budget);
         let room = self.interest.as_ref().map(InterestOut::broker_room);
         // One message may fill a small intake. That is no lag unless others wait behind it.
         let lag = if self.inputs.broker.is_empty() {
@@ -62,8 +72,7 @@ impl Intake {
         let Self { held_bytes, bytes_max, is_catching_up } = self;
         // If the overload ended with the first free byte, compression would take the time that reading needs.
         let stays_full = before == Lag::Overloaded && is_catching_up;
-        // A lag ends at a lower level than it begins at, so that it does not change with each message.
-        let behind_bytes = if before == Lag::None { bytes_max / 16 } else { bytes_max / 64 };
+        let behind_bytes = bytes_max / if before == Lag::None { LAG_BEGINS } else { LAG_ENDS };
         // With a large `max_pending`, the broker holds what the intake cannot, and nothing is lost.
         if (self.is_full() || stays_full) && !broker_has_room() {
             Lag::Overloaded

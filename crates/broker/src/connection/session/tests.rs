@@ -68,7 +68,7 @@ fn publish(subject: &str, payload: &'static str) -> BrokerCommand {
     let payload = Bytes::from_static(payload.as_bytes());
     BrokerCommand::Publish(Publication {
         subject: subject.to_owned(),
-        headers: Vec::new(),
+        headers: Default::default(),
         payload,
     })
 }
@@ -128,7 +128,7 @@ fn pongs_answer_pings_in_order() {
 fn what_cannot_be_published_is_refused_with_its_reason() {
     let mut test = TestSession::new();
     let with_header = |name: &str, value: &str| {
-        let headers = vec![(name.to_owned(), value.to_owned())];
+        let headers = [(name.to_owned(), value.to_owned())].into();
         let subject = "x".to_owned();
         BrokerCommand::Publish(Publication { subject, headers, payload: Bytes::new() })
     };
@@ -147,7 +147,7 @@ fn a_server_without_headers_gets_none() {
     let mut test = TestSession::new();
     let plain = serde_json::from_str(r#"{"max_payload":100}"#).unwrap();
     test.op(ServerOp::Info(Box::new(plain))).unwrap();
-    let headers = vec![("a".to_owned(), "b".to_owned())];
+    let headers = [("a".to_owned(), "b".to_owned())].into();
     let (subject, payload) = ("x".to_owned(), Bytes::new());
     test.execute(BrokerCommand::Publish(Publication { subject, headers, payload }));
     assert_eq!(test.events(), [r#"PublishRefused { subject: "x", reason: NoHeaders }"#]);
