@@ -8,9 +8,12 @@ ARCH =
 ALLOCATOR = $(if $(filter dev,$(PROFILE)),,--features jemalloc)
 # The version of the release.
 VERSION = $(shell deploy/package/version package)
+# Makes functions call each other directly. With full RELRO, rustc calls them through a table, which costs
+# each process megabytes of relocations, and each call a read of memory. `-z now` restores that protection.
+DIRECT_CALLS = -C relro-level=partial -C link-arg=-Wl,-z,now
 # Builds the program of packages and images without any path of this machine. PROFILE=dev keeps them,
 # and so reuses what `make demo` has compiled. The flag keeps other builds apart from these.
-PORTABLE = $(if $(filter dev,$(PROFILE)),,RUSTC_WRAPPER="$(CURDIR)/deploy/release/rustc" RUSTFLAGS="--cfg=portable")
+PORTABLE = $(if $(filter dev,$(PROFILE)),,RUSTC_WRAPPER="$(CURDIR)/deploy/release/rustc" RUSTFLAGS="--cfg=portable $(DIRECT_CALLS)")
 # The time in packages and images, so that equal files give equal packages.
 PACKAGED = SOURCE_DATE_EPOCH="$$(git log -1 --format=%ct 2>/dev/null || echo 0)"
 
