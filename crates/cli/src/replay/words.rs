@@ -1,7 +1,7 @@
 //! Short descriptions of events and actions.
 
 use antiphon_core::{Action, DialTarget, Event, LinkFact, LinkOrder, Sequenced};
-use antiphon_gateway::json::to_value;
+use antiphon_gateway::json::{to_value, variant_name};
 use antiphon_gateway::record::Step;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -130,10 +130,8 @@ fn place(target: &DialTarget) -> String {
 
 /// Returns the name of the variant as words in lower case.
 fn kind(what: &impl Serialize) -> String {
-    let value = to_value(what).unwrap_or_default();
-    let name = value.as_str().or_else(|| value.as_object()?.keys().next().map(String::as_str));
     let mut words = String::new();
-    for letter in name.unwrap_or_default().chars() {
+    for letter in variant_name(what).chars() {
         if letter.is_uppercase() && !words.is_empty() {
             words.push(' ');
         }

@@ -4,7 +4,6 @@
 use antiphon_core::{Action, Config, Event, Now};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::json;
 
@@ -81,13 +80,7 @@ impl Line {
 
 /// Returns the kinds of the actions, in order: `Publish`, `Send`...
 pub fn kinds(actions: &[Action]) -> Vec<String> {
-    actions.iter().map(|action| kind(&value(action))).collect()
-}
-
-/// Returns the variant's name of a serialized event or action.
-pub(super) fn kind(value: &Value) -> String {
-    let name = value.as_str().or_else(|| value.as_object()?.keys().next().map(String::as_str));
-    name.unwrap_or_default().to_owned()
+    actions.iter().map(json::variant_name).collect()
 }
 
 /// Returns a hash of the actions in hex: FNV-1a over their JSON.
@@ -95,8 +88,4 @@ pub fn digest(actions: &[Action]) -> String {
     let text = serde_json::to_vec(actions).unwrap_or_default();
     let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
     format!("{:016x}", text.iter().fold(0xcbf2_9ce4_8422_2325, mix))
-}
-
-pub(super) fn value(what: &impl Serialize) -> Value {
-    json::to_value(what).unwrap_or_default()
 }
