@@ -6,7 +6,7 @@ use tokio::sync::mpsc;
 const BATCH_MAX: usize = 128;
 
 /// A receiver for a busy channel. Each access to a channel takes a lock, and contends with the senders
-/// on other processors. This one pays that once for all items that are waiting.
+/// on other processors. [`Self::recv`] pays that once for a batch of the items that are waiting.
 #[derive(Debug)]
 pub struct BatchReceiver<T> {
     channel: mpsc::Receiver<T>,

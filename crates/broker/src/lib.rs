@@ -54,7 +54,8 @@
 //!
 //! # Limits
 //!
-//! - The channels: [`BrokerConfig::queue_len_max`] commands and as many events.
+//! - The channels: [`BrokerConfig::queue_len_max`] commands and as many events. Up to 128 more commands
+//!   wait in the adapter.
 //! - Messages that subscribers hold: [`BrokerConfig::memory_bytes_max`], plus one message and one
 //!   read. A held payload may keep up to eight times its size in memory.
 //! - Commands that are not yet written: 64 KiB, or one message.

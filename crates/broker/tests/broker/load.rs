@@ -241,7 +241,7 @@ async fn permissions_and_sizes_are_told_by_subject() {
     connection.until(denied(Operation::Subscribe)).await;
     let large = Publication {
         subject: "good.one".to_owned(),
-        headers: vec![("K".to_owned(), "v".to_owned())],
+        headers: [("K".to_owned(), "v".to_owned())].into(),
         payload: Bytes::from(vec![0; 990]),
     };
     connection.send(BrokerCommand::Publish(large)).await;

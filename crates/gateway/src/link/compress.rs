@@ -197,6 +197,7 @@ impl std::fmt::Debug for Stream {
 }
 
 impl Effort {
+    /// Returns zstd's level. The build leaves out the compressors above 3: see `.cargo/config.toml`.
     fn level(self) -> zstd_safe::CompressionLevel {
         match self {
             Self::Usual => 3,

@@ -41,6 +41,7 @@ impl IdentityHash {
     /// binary search, each of which waits for memory in a large list.
     pub(crate) fn is_in(self, sorted: &[Self]) -> bool {
         const NEAR: usize = 32;
+        #[expect(clippy::cast_possible_truncation, reason = "it is less than the length")]
         let place = |hash: Self| ((u128::from(hash.0) * sorted.len() as u128) >> 64) as usize;
         let guess = place(self);
         let Some(&found) = sorted.get(guess) else { return false };
