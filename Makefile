@@ -54,7 +54,7 @@ program: $(if $(ANTIPHON),,build)
 
 demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
-	  || echo "Building Antiphon. The first time, this takes 7 to 20 minutes of CPU time."
+	  || echo "Building Antiphon. The first time, this takes about 10 minutes of CPU time."
 	$(WITH_NATS) && $(CARGO) build $(QUICK_COMMAND) && target/debug/antiphon lab demo
 
 # A test's module decides its tier: see CONTRIBUTING.md. The tests of `cli` make cargo build the
