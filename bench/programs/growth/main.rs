@@ -27,7 +27,7 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 fn main() {
     let out = std::env::args().skip_while(|word| word != "--out").nth(1);
-    let out = std::path::PathBuf::from(out.unwrap_or_else(|| "docs/bench".to_owned()));
+    let out = std::path::PathBuf::from(out.unwrap_or_else(|| "target/growth".to_owned()));
     let quick = std::env::args().any(|word| word == "--quick");
     let head = json!({
         "schema": "antiphon.bench-growth.v1",
