@@ -37,15 +37,16 @@ impl IdentityHash {
 
     /// Returns true if a sorted list has this hash.
     ///
-    /// Hashes are spread evenly, so their values show about where they are. That saves most steps of a
-    /// binary search, each of which waits for memory in a large list.
+    /// Hashes are spread evenly, so the value of a hash predicts its index. Searching near that index
+    /// saves most steps of a binary search, each of which waits for memory in a large list. If the
+    /// prediction is too far off, the whole list is searched.
     pub(crate) fn is_in(self, sorted: &[Self]) -> bool {
         const NEAR: usize = 32;
         #[expect(clippy::cast_possible_truncation, reason = "it is less than the length")]
         let place = |hash: Self| ((u128::from(hash.0) * sorted.len() as u128) >> 64) as usize;
         let guess = place(self);
         let Some(&found) = sorted.get(guess) else { return false };
-        // The hash that is there shows how far its neighbours are from their places.
+        // Predictions for neighbours have a similar error, so the error for `found` corrects the guess.
         let better = (2 * guess).saturating_sub(place(found));
         let near = sorted.get(better.saturating_sub(NEAR)..better + NEAR);
         let near = near.filter(|near| (near.first()..=near.last()).contains(&Some(&self)));
