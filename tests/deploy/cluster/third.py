@@ -6,6 +6,7 @@ import time
 
 import chart
 import page
+import yaml
 
 from cluster.node import kubectl
 from cluster.region import Region, hosts
@@ -21,6 +22,7 @@ class ThirdRegion:
         self.others = others
         self.region = Region(NAME, others[0].name, others[0].package, others[0].values.parent)
         self.region.settings["peers"] = {other.name: hosts(other.name) for other in others}
+        self.region.settings |= yaml.safe_load(page.block("joining"))
         self.region.write()
 
     def add(self, authority: object) -> str:
@@ -31,7 +33,8 @@ class ThirdRegion:
         for other in self.others:
             other.settings["peers"][NAME] = hosts(NAME)
             upgrade(other)
-        self.region.settle()
+        del self.region.settings["policy"]
+        upgrade(self.region)
         return check([*self.others, self.region])
 
     def remove(self) -> str:
