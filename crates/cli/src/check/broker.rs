@@ -84,8 +84,8 @@ pub(super) const CHECKS: &[Check] = &[
         code: "BROK-006",
         title: "No gateway was cut off as a slow consumer within the hour",
         meaning: "The broker disconnected a gateway, because more data waited for it than \
-                  max_pending allows. That data is lost. A gateway reads the replies of a \
-                  whole region: the default of 64 MB holds some 60,000 replies of 1 kB on each of \
+                  max_pending allows. That data is lost. A gateway reads the answers of a \
+                  whole region: the default of 64 MB holds some 60,000 answers of 1 kB on each of \
                   its connections.",
         next: Advice::hint(RAISE_MAX_PENDING),
         test: Test::Running(slow),

@@ -20,7 +20,8 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "A gateway cannot write halts and their lifts to its state directory. They are in \
                   force, but after a restart this gateway has to learn them from another one.",
         next: Advice::hint(
-            "make room on the disk, or set STATE_DIRECTORY to a folder that the gateway may write",
+            "make room on the disk, or set STATE_DIRECTORY to a directory that the gateway may \
+             write",
         ),
         test: Test::Running(stored),
     },

@@ -53,7 +53,7 @@ pub(super) const CHECKS: &[Check] = &[
         code: "BROK-012",
         title: "max_pending is 64 MB or more",
         meaning: "max_pending of a server is below 64 MB. A gateway reads the \
-                  replies of a whole region. When more data waits, the server disconnects the \
+                  answers of a whole region. When more data waits, the server disconnects the \
                   gateway as a slow consumer, and the data is lost.",
         next: Advice::hint(RAISE_MAX_PENDING),
         test: Test::Running(max_pending),

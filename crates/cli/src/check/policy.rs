@@ -50,7 +50,7 @@ pub(super) const CHECKS: &[Check] = &[
         code: "POLI-003",
         title: "Gateways of one region expect replies on the same subjects",
         meaning: "Gateways of one region have different [broker] reply_subject or [export] \
-                  reply_subjects. A reply may arrive at a gateway that does not expect it.",
+                  reply_subjects. An answer may arrive at a gateway that does not expect it.",
         next: Advice::hint("use the same values at every gateway of the region"),
         test: Test::Running(reply_settings),
     },
@@ -65,9 +65,9 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "POLI-005",
         title: "Replies to --reply-to come back",
-        meaning: "A client asked for replies on a subject of its own (choria req --reply-to), and \
-                  its region does not allow replies there. They were dropped as \
-                  reply-subject-refused. Requests for replies on reserved subjects are dropped \
+        meaning: "A client asked for answers on a subject of its own (choria req --reply-to), and \
+                  its region does not allow answers there. They were dropped as \
+                  reply-subject-refused. Requests for answers on reserved subjects are dropped \
                   too: those of NATS, JetStream, inboxes, requests and federations.",
         next: Advice::hint("allow the subject in [export] reply_subjects of the client's region"),
         test: Test::Running(reply_to),
@@ -76,7 +76,7 @@ pub(super) const CHECKS: &[Check] = &[
         code: "POLI-006",
         title: "Entries of [export] reply_subjects have an effect",
         meaning: "An entry of [export] reply_subjects covers request, system, JetStream, inbox or \
-                  federation subjects. Replies are never published on those, whatever is \
+                  federation subjects. Answers are never published on those, whatever is \
                   configured.",
         next: Advice::hint("name a subject of your own, such as \"reports.>\""),
         test: Test::Running(useless_reply_subjects),

@@ -36,7 +36,7 @@ pub(super) const CHECKS: &[Check] = &[
         code: "MEMB-012",
         title: "Every region has two gateways",
         meaning: "Only one gateway of a region works. The region is cut off while that gateway \
-                  restarts, and no other takes over when it fails. Spokes that have only one \
+                  restarts, and no other takes over when it fails. Sites that have only one \
                   gateway, and a single broker with its single gateway, are only noted.",
         next: Advice::hint(
             "start a second gateway in that region; if one is enough, add MEMB-012 to [check] accept",
@@ -89,7 +89,7 @@ pub(super) const CHECKS: &[Check] = &[
         code: "MEMB-017",
         title: "Every site acts as a spoke",
         meaning: "[spokes] matches a region whose gateway has not accepted that, because it has no \
-                  seeds, a seed has not answered, or one does not name it as a spoke. It dials and \
+                  seeds, a seed has not answered, or one does not name it as a site. It dials and \
                   expects the other sites.",
         next: Advice::hint("list all gateways of the hub, and no others, in its [link] seeds"),
         test: Test::Running(no_spoke),

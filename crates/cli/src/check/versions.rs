@@ -55,8 +55,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "VERS-006",
         title: "Messages that a third region carries are signed",
-        meaning: "An outdated gateway accepts a region's unsigned messages through a third \
-                  region. Current gateways refuse such messages, and do not report this.",
+        meaning: "A gateway accepts a region's unsigned messages through a third region. Only \
+                  archives of old releases can show this.",
         next: Advice::hint("upgrade the gateways of that region"),
         test: Test::Running(|evidence| {
             let unsigned =

@@ -50,7 +50,7 @@ pub(super) const CHECKS: &[Check] = &[
         code: "PRE-016",
         title: "The broker lets the gateway publish what it must",
         meaning: "The broker's permissions deny publishing on a subject that the gateway needs for \
-                  requests, for replies or for its beacon. (Tested with an agent, a node and a \
+                  requests, for answers or for its beacon. (Tested with an agent, a node and a \
                   reply subject that do not exist, and with a real beacon.)",
         next: Advice::hint(
             "allow it in the broker's permissions: docs/reference/broker.md#what-the-broker-must-allow",
@@ -98,7 +98,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-021",
         title: "max_pending of the broker is 64 MB or more",
-        meaning: "max_pending is below 64 MB. A gateway reads the replies of a whole \
+        meaning: "max_pending is below 64 MB. A gateway reads the answers of a whole \
                   region. When more data waits, the server disconnects the gateway as a slow \
                   consumer, and the data is lost.",
         next: Advice::hint(RAISE_MAX_PENDING),

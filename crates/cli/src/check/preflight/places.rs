@@ -35,10 +35,10 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-009",
         title: "The admin socket can be created",
-        meaning: "The gateway cannot create the socket of [admin] listen: its folder is missing or \
-                  not writable, another gateway uses it, or another file has that name.",
+        meaning: "The gateway cannot create the socket of [admin] listen: its directory is missing \
+                  or not writable, another gateway uses it, or another file has that name.",
         next: Advice::hint(
-            "stop the gateway that uses it; create its folder, owned by the user that runs the \
+            "stop the gateway that uses it; create its directory, owned by the user that runs the \
              gateway; or change [admin] listen",
         ),
         test: Test::Preflight(|evidence| place(evidence, "admin.listen")),

@@ -51,8 +51,8 @@ pub const fn meaning(reason: DropReason) -> &'static str {
             "federated without targets, request id or reply subject"
         }
         DropReason::TargetRefused => "a federated target that is not exported",
-        DropReason::ReturnAddressInvalid => "a reply with a broken return address",
-        DropReason::OriginUnknown => "a reply to an unknown region",
+        DropReason::ReturnAddressInvalid => "an answer with a broken return address",
+        DropReason::OriginUnknown => "an answer to an unknown region",
         DropReason::FrameTooLarge => "too large for a link, or for so many targets",
         DropReason::NativelyJoined => "the brokers are joined: it arrived there already",
         DropReason::ReplySubjectRefused => "its reply subject is not allowed",
