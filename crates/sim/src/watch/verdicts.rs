@@ -235,9 +235,21 @@ impl World {
             .chain(away)
             .filter(|missing| !watch.false_drops.has_misled(search, missing));
         let alarm = named.find(|missing| missing.region.parse().is_ok_and(|id| serves(&id)));
-        let alarm = alarm.map(|missing| missing.sentence()).or_else(|| sources.first().cloned());
+        let source = sources.iter().find(|source| !self.is_cut_off_by_malice(search, source));
+        let alarm = alarm.map(|missing| missing.sentence()).or_else(|| source.cloned());
         let alarm = alarm.or_else(|| self.false_miss_in_calm(search, ping, serves))?;
         Some(format!("{} gives a false alarm: {alarm}", search.describe()))
+    }
+
+    /// Returns true if a client reports that its region reaches no other, while all others that run
+    /// are malicious. That alarm is correct, because these may refuse every link.
+    fn is_cut_off_by_malice(&self, search: &FinishedSearch, report: &str) -> bool {
+        let running = self.slots().filter(|slot| self.is_healthy(*slot));
+        let others: Vec<_> =
+            running.filter(|slot| self.config(*slot).region != search.region).collect();
+        report.contains("have reached no other region")
+            && !others.is_empty()
+            && others.iter().all(|slot| self.watch().is_in_malicious_region(*slot))
     }
 
     fn false_success(&self, search: &FinishedSearch) -> Option<String> {
