@@ -22,7 +22,7 @@ pub(crate) struct Monitors {
     pub(crate) machines: Vec<Slot>,
     /// The time of the servers' last start, which gives them new ids.
     pub(crate) started: Duration,
-    /// The time at which a reading has first shown each node.
+    /// The time at which a reading has first shown each node that the region can still know.
     pub(crate) first_read: BTreeMap<Identity, Duration>,
 }
 
@@ -49,6 +49,13 @@ impl Monitors {
 }
 
 impl Broker {
+    /// Forgets the readings of those of these nodes that are not connected.
+    pub(crate) fn forget_absent_nodes(&mut self, names: &BTreeSet<&str>) {
+        let connected = &self.nodes.since;
+        let first_read = &mut self.monitors.first_read;
+        first_read.retain(|node, _| connected.contains_key(node) || !names.contains(node.as_str()));
+    }
+
     /// Returns the state of a gateway's server, if its monitor answers.
     pub(crate) fn glance(&self, slot: Slot) -> Option<ServerGlance> {
         let monitors = &self.monitors;

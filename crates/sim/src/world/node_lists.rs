@@ -3,7 +3,7 @@
 //! A copy takes no time, and needs only a working path between two healthy gateways. While nothing changes
 //! in a region, most rounds are left out.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_core::{Event, IdentityHash, NodeSummary, Now, RegionId, STARTUP_SUBJECT};
 use antiphon_nodes::{COPY_INTERVAL, GLANCE_INTERVAL, NodeList, NodesView};
@@ -59,7 +59,8 @@ impl World {
         Some((&process.nodes.as_ref()?.list, process.clocks(self.now)))
     }
 
-    /// Returns the time at which a reading has first shown a node in a region.
+    /// Returns the time at which a reading has first shown a node in a region, unless the region has
+    /// lost all its lists with that node.
     pub fn first_read(&self, region: &RegionId, node: &Identity) -> Option<Duration> {
         self.brokers.get(region)?.monitors.first_read.get(node).copied()
     }
@@ -117,6 +118,24 @@ impl World {
                 last: self.now,
             };
             self.after(COPY_INTERVAL, QueuedEvent::ListRound(Box::new(rounds)));
+        }
+    }
+
+    /// Records that a host has lost this list. Its absent nodes become unknown, unless another list of
+    /// the region has them. This does not check whether a sibling should have had them.
+    pub(super) fn note_lost_list(&mut self, slot: Slot, list: &[NodesView]) {
+        let nodes = list.iter().flat_map(|page| &page.nodes);
+        let mut lost: BTreeSet<&str> = nodes.map(|node| node.name.as_str()).collect();
+        let region = self.region_of(slot);
+        for host in self.slots_in(&region) {
+            let process = self.process(host);
+            let files = process.current_files(self.now).unwrap_or_else(|| process.files.clone());
+            for node in files.nodes.iter().flat_map(|page| &page.nodes) {
+                lost.remove(node.name.as_str());
+            }
+        }
+        if let Some(broker) = self.brokers.get_mut(&region) {
+            broker.forget_absent_nodes(&lost);
         }
     }
 

@@ -164,7 +164,8 @@ impl World {
         self.watch.files_lost(slot);
         self.kill(slot, Ending::Reset);
         let process = self.process_mut(slot);
-        process.files = process.backup.clone();
+        let lost = std::mem::replace(&mut process.files, process.backup.clone());
+        self.note_lost_list(slot, &lost.nodes);
     }
 
     /// Drains a gateway, so that it leaves without losing messages.
