@@ -187,19 +187,19 @@ impl Driver {
         if let ConnectionEvent::Message { at, .. } = &event {
             self.read_until = self.read_until.max(*at);
         }
-        match event {
-            ConnectionEvent::Message { subscription, payload, .. }
-                if let Some((_, request)) =
-                    self.answers.iter().find(|(id, _)| *id == subscription) =>
-            {
-                // The broker's "no responders" is a message without a payload.
-                if payload.is_empty() {
-                    inquiry.on_silence(Silence::NoSubscriber, self.now());
-                } else if let Some(answer) = Answer::decode(&payload) {
-                    let unix = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-                    inquiry.on_answer(request, answer, Arrival { at: self.now(), unix });
-                }
+        if let ConnectionEvent::Message { subscription, payload, .. } = &event
+            && let Some((_, request)) = self.answers.iter().find(|(id, _)| id == subscription)
+        {
+            // The broker's "no responders" is a message without a payload.
+            if payload.is_empty() {
+                inquiry.on_silence(Silence::NoSubscriber, self.now());
+            } else if let Some(answer) = Answer::decode(payload) {
+                let unix = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+                inquiry.on_answer(request, answer, Arrival { at: self.now(), unix });
             }
+            return None;
+        }
+        match event {
             ConnectionEvent::Message { subscription, .. }
                 if Some(subscription) == self.wildcard_test =>
             {
