@@ -43,10 +43,7 @@ impl<V> IdentityMap<V> {
         if self.len > self.shards.len() * SHARD_LEN
             && let Some(count) = self.shard_count().checked_mul(GROWTH)
         {
-            let before = std::mem::replace(self, Self::with_shards(count));
-            for (key, value) in before.shards.into_iter().flatten() {
-                self.insert(key, value);
-            }
+            self.rebuild(count);
         }
     }
 
@@ -57,9 +54,7 @@ impl<V> IdentityMap<V> {
         }
         self.len = self.shards.iter().map(BTreeMap::len).sum();
         if self.len < self.shards.len() {
-            for (key, value) in std::mem::take(self).shards.into_iter().flatten() {
-                self.insert(key, value);
-            }
+            self.rebuild(1);
         }
     }
 
@@ -75,6 +70,14 @@ impl<V> IdentityMap<V> {
 
     fn with_shards(count: u16) -> Self {
         Self { shards: (0..count).map(|_| BTreeMap::new()).collect(), len: 0 }
+    }
+
+    /// Moves the entries into at least this many new shards.
+    fn rebuild(&mut self, count: u16) {
+        let before = std::mem::replace(self, Self::with_shards(count));
+        for (key, value) in before.shards.into_iter().flatten() {
+            self.insert(key, value);
+        }
     }
 
     fn shard_count(&self) -> u16 {
