@@ -139,6 +139,11 @@ impl Process {
         self.machine.is_some()
     }
 
+    /// Returns the files that are on the host, whether its gateway runs or not.
+    pub(crate) fn files_on_disk(&self, now: Duration) -> Files {
+        self.current_files(now).unwrap_or_else(|| self.files.clone())
+    }
+
     /// Returns the files that the running gateway has written.
     pub(crate) fn current_files(&self, now: Duration) -> Option<Files> {
         let gateway = self.machine.as_ref()?.gateway()?;

@@ -49,7 +49,7 @@ impl Monitors {
 }
 
 impl Broker {
-    /// Forgets the readings of those of these nodes that are not connected.
+    /// Marks these nodes as never read. Connected ones are exempt, because the next reading shows them.
     pub(crate) fn forget_absent_nodes(&mut self, names: &BTreeSet<&str>) {
         let connected = &self.nodes.since;
         let first_read = &mut self.monitors.first_read;

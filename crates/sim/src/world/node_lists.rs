@@ -128,8 +128,7 @@ impl World {
         let mut lost: BTreeSet<&str> = nodes.map(|node| node.name.as_str()).collect();
         let region = self.region_of(slot);
         for host in self.slots_in(&region) {
-            let process = self.process(host);
-            let files = process.current_files(self.now).unwrap_or_else(|| process.files.clone());
+            let files = self.process(host).files_on_disk(self.now);
             for node in files.nodes.iter().flat_map(|page| &page.nodes) {
                 lost.remove(node.name.as_str());
             }

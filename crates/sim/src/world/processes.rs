@@ -153,9 +153,7 @@ impl World {
 
     /// Copies the stored orders, expected regions and nodes of a host.
     pub fn back_up(&mut self, slot: Slot) {
-        let stored = self.process(slot).current_files(self.now);
-        let process = self.process_mut(slot);
-        process.backup = stored.unwrap_or_else(|| process.files.clone());
+        self.process_mut(slot).backup = self.process(slot).files_on_disk(self.now);
     }
 
     /// Ends a process, and replaces its files with the last copy, or with none.
