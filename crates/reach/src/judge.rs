@@ -24,6 +24,8 @@ use crate::{Audience, MissedNodes, Missing, MissingRegion, RequestKind, allows};
 
 /// The reason for a region that got a request for all nodes, and stayed silent.
 pub const NO_NODE_ANSWERED: &str = "none of its nodes answered";
+/// The reason why gateways that are cut off cannot know which regions are missing.
+pub const NO_REGION_REACHED: &str = "the gateways have reached no other region since their start";
 /// The end of the reason for a lost region to which an action may be on its way.
 const MAY_STILL_RUN: &str = "; the request may still run there";
 /// The time after a region's loss in which the client waits for it, because its gateway may restart.
@@ -186,9 +188,7 @@ pub(crate) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Ju
     let is_cut_off = answers.as_of().is_some()
         && answers.ranked().iter().all(|received| received.answer.is_cut_off);
     if is_cut_off && observed.answered.is_empty() && observed.mute_gateway.is_none() {
-        judgement
-            .missing
-            .add_unknown("the gateways have reached no other region since their start");
+        judgement.missing.add_unknown(NO_REGION_REACHED);
     }
     judgement
 }

@@ -23,7 +23,7 @@ pub use audience::Audience;
 pub use dialogue::{Arrival, Dialogue, Step};
 pub use finding::{Finding, INTERRUPTED, Silence};
 pub use inquiry::Inquiry;
-pub use judge::{Judgement, NO_NODE_ANSWERED};
+pub use judge::{Judgement, NO_NODE_ANSWERED, NO_REGION_REACHED};
 pub use missed::{Absence, MissedNodes};
 pub use missing::{ALL_REGIONS, Missing, MissingRegion, allows};
 pub use request::{Asker, Gateways, Origin, Ping, Reply, RequestKind, Sent, Thoroughness, Wanted};

@@ -10,7 +10,7 @@ use std::{
 };
 
 use antiphon_core::RegionId;
-use antiphon_reach::{Judgement, Missing, Thoroughness};
+use antiphon_reach::{Judgement, Missing, NO_REGION_REACHED, Thoroughness};
 use antiphon_wire::Identity;
 use serde::{Deserialize, Serialize};
 
@@ -247,7 +247,7 @@ impl World {
         let running = self.slots().filter(|slot| self.is_healthy(*slot));
         let others: Vec<_> =
             running.filter(|slot| self.config(*slot).region != search.region).collect();
-        report.contains("have reached no other region")
+        report.ends_with(NO_REGION_REACHED)
             && !others.is_empty()
             && others.iter().all(|slot| self.watch().is_in_malicious_region(*slot))
     }
