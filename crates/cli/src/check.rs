@@ -13,6 +13,7 @@ mod backups;
 mod broker;
 mod callers;
 mod collectives;
+mod consent;
 mod coverage;
 mod dial_advice;
 pub mod docs;

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use antiphon_admin::Settings;
 use antiphon_core::RegionId;
 
-use super::{Advice, Cure, Evidence, Finding, Outcome, coverage, quorum, transit::Carriers};
+use super::{
+    Advice, Cure, Evidence, Finding, Outcome, consent::Consent, coverage, quorum, transit::Carriers,
+};
 use crate::output::human;
 
 pub(super) fn second_way(evidence: &Evidence) -> Outcome {
@@ -42,7 +44,8 @@ fn helpful_carriers(evidence: &Evidence) -> BTreeMap<&RegionId, &Settings> {
     let carriers = Carriers::of(evidence);
     let linked = linked_regions(evidence);
     let neighbours = neighbours(&linked);
-    let transit = transit_by_region(evidence);
+    let transit = transit_regions(evidence);
+    let consent = Consent::of(evidence);
     let mut helpful = BTreeMap::new();
     for &(region, other) in linked.iter().filter(|(region, other)| region < other) {
         let new = carriers.between(region.as_str(), other.as_str()).filter(|report| {
@@ -50,10 +53,13 @@ fn helpful_carriers(evidence: &Evidence) -> BTreeMap<&RegionId, &Settings> {
             !helpful.contains_key(third)
                 && linked.contains(&(third, region))
                 && linked.contains(&(third, other))
+                && consent.allows(third, [region, other])
         });
         let new: Vec<_> =
             new.map(|report| (&report.core.region, &report.daemon.settings)).collect();
-        if !new.is_empty() && !has_detour(region, other, &neighbours, &transit) {
+        let carries =
+            |third: &RegionId| transit.contains(third) && consent.allows(third, [region, other]);
+        if !new.is_empty() && !has_detour(region, other, &neighbours, carries) {
             helpful.extend(new);
         }
     }
@@ -72,12 +78,12 @@ fn advise_transit(helpful: &BTreeMap<&RegionId, &Settings>) -> Option<Finding> {
     Some(Finding::advice(text).next(Advice::hint("for every gateway there, ").then(&cure)))
 }
 
-/// Returns for each data centre whether it allows transit.
-fn transit_by_region(evidence: &Evidence) -> BTreeMap<&RegionId, bool> {
+/// Returns the data centres that allow transit.
+fn transit_regions(evidence: &Evidence) -> BTreeSet<&RegionId> {
     let views = evidence.reports().flat_map(|report| &report.core.regions);
     let mut transit: BTreeMap<_, _> = views.map(|view| (&view.region, view.transit)).collect();
-    transit.retain(|region, _| !evidence.is_spoke(region));
-    transit
+    transit.retain(|region, allows| *allows && !evidence.is_spoke(region));
+    transit.into_keys().collect()
 }
 
 fn neighbours<'a>(linked: &Pairs<'a>) -> BTreeMap<&'a RegionId, Vec<&'a RegionId>> {
@@ -108,14 +114,13 @@ fn ordered_down(evidence: &Evidence) -> impl Iterator<Item = (&RegionId, &Region
 
 pub(super) fn detour(evidence: &Evidence) -> Outcome {
     let linked = linked_regions(evidence);
-    let transit = transit_by_region(evidence);
+    let transit = transit_regions(evidence);
     let (regions, closed) = (evidence.region_names(), evidence.closed_regions());
     if regions.len() < 3 {
         return Outcome::inapplicable("there is no third region that could help").independent();
     }
     // Transit is off unless operators choose it, so its absence is no fault.
-    let carriers: Vec<_> =
-        regions.into_iter().filter(|it| transit.get(it) == Some(&true)).collect();
+    let carriers: Vec<_> = regions.into_iter().filter(|third| transit.contains(third)).collect();
     // A region that cannot be dialled has no link with a third one of this kind, and a spoke has
     // links only with its hubs.
     let can_link = |end: &RegionId, third: &RegionId| {
@@ -123,12 +128,25 @@ pub(super) fn detour(evidence: &Evidence) -> Outcome {
         end != third && !is_closed && (!evidence.is_spoke(end) || linked.contains(&(end, third)))
     };
     let (pairs, direct): (Vec<_>, Vec<_>) =
-        linked.iter().filter(|(region, other)| region < other).partition(|(region, other)| {
-            carriers.iter().any(|third| can_link(region, third) && can_link(other, third))
-        });
+        linked.iter().copied().filter(|(region, other)| region < other).partition(
+            |(region, other)| {
+                carriers.iter().any(|third| can_link(region, third) && can_link(other, third))
+            },
+        );
+    let consent = Consent::of(evidence);
+    let (pairs, restricted): (Vec<_>, Vec<_>) = pairs.into_iter().partition(|&(region, other)| {
+        carriers.iter().any(|third| {
+            can_link(region, third)
+                && can_link(other, third)
+                && consent.allows(third, [region, other])
+        })
+    });
     let neighbours = neighbours(&linked);
-    let alone =
-        pairs.iter().filter(|(region, other)| !has_detour(region, other, &neighbours, &transit));
+    let alone = pairs.iter().filter(|(region, other)| {
+        let carries =
+            |third: &RegionId| transit.contains(third) && consent.allows(third, [region, other]);
+        !has_detour(region, other, &neighbours, carries)
+    });
     let findings = alone.map(|(region, other)| {
         Finding::warning(format!(
             "no third region would carry the traffic between {region} and {other} if their links failed"
@@ -138,16 +156,19 @@ pub(super) fn detour(evidence: &Evidence) -> Outcome {
     if !direct.is_empty() {
         good += &format!(", {} for which no third region allows transit", direct.len());
     }
+    if !restricted.is_empty() {
+        good += &format!(", {} for which policies exclude every carrier", restricted.len());
+    }
     Outcome::of(findings, good)
 }
 
 /// Returns true if `to` can be reached from `from` without their direct links, through regions that
-/// allow transit.
+/// `carries` accepts.
 fn has_detour(
     from: &RegionId,
     to: &RegionId,
     neighbours: &BTreeMap<&RegionId, Vec<&RegionId>>,
-    transit: &BTreeMap<&RegionId, bool>,
+    carries: impl Fn(&RegionId) -> bool,
 ) -> bool {
     let mut seen = BTreeSet::from([from]);
     let mut next = vec![from];
@@ -159,8 +180,7 @@ fn has_detour(
             if *there == to {
                 return true;
             }
-            let carries = transit.get(there).copied().unwrap_or(false);
-            if carries && seen.insert(there) {
+            if carries(there) && seen.insert(there) {
                 next.push(there);
             }
         }

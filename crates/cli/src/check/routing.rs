@@ -59,7 +59,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Regions that allow transit give others a second route",
         meaning: "A third region allows transit, but could not carry the traffic between two others \
                   if their direct links were lost: it lacks a route to one of them. Pairs for \
-                  which no third region allows transit do not count.",
+                  which no third region allows transit do not count. Nor do those for which \
+                  carriers or shut_out in a policy excludes every such region.",
         next: Advice::run_and("antiphon topology", " ", "shows which links are missing"),
         test: Test::Running(backups::detour),
     },

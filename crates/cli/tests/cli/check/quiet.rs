@@ -85,6 +85,44 @@ fn transit_that_is_off_is_only_advice() {
 }
 
 #[test]
+fn second_route_counts_only_carriers_that_both_ends_accept() {
+    let line_with = |carriers: &[&str]| {
+        let mut evidence = good::evidence();
+        let carriers = carriers.iter().map(|region| region.parse().unwrap()).collect();
+        first(&mut evidence).core.policy.policy.carriers = Some(carriers);
+        assert!(!failed(&check::run(&evidence)).contains("ROUTE-003"));
+        outcome(&evidence, "ROUTE-003").line()
+    };
+    let excluded = "for which policies exclude every carrier";
+    assert_eq!(line_with(&["ap", "us"]), "3 pairs with another route");
+    assert_eq!(line_with(&["us"]), format!("2 pairs with another route, 1 {excluded}"));
+    assert_eq!(line_with(&[]), format!("1 pair with another route, 2 {excluded}"));
+}
+
+#[test]
+fn second_route_leads_neither_through_a_region_that_is_shut_out_nor_to_it() {
+    let mut evidence = good::evidence();
+    first(&mut evidence).core.policy.policy.shut_out.insert("us".parse().unwrap());
+    let line = outcome(&evidence, "ROUTE-003").line();
+    assert!(line.ends_with("2 for which policies exclude every carrier"), "{line}");
+}
+
+#[test]
+fn transit_is_not_advised_for_a_carrier_that_a_policy_excludes() {
+    let mut evidence = good::evidence();
+    for report in evidence.asked.iter_mut().map(|asked| &mut asked.report) {
+        report.daemon.settings.transit = report.core.region.as_str() != "ap";
+        for view in &mut report.core.regions {
+            view.transit = view.region.as_str() != "ap";
+        }
+    }
+    assert!(failed(&check::run(&evidence)).contains("ROUTE-002"));
+
+    first(&mut evidence).core.policy.policy.carriers = Some([].into());
+    assert!(!failed(&check::run(&evidence)).contains("ROUTE-002"));
+}
+
+#[test]
 fn distant_region_is_no_fault_without_a_window() {
     let mut evidence = good::evidence();
     let slowest = Duration::from_millis(400);

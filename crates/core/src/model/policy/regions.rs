@@ -36,7 +36,8 @@ pub struct NodeNames(pub BTreeMap<RegionId, Vec<Pattern>>);
 
 impl Carriers {
     /// Returns the carriers that a policy allows.
-    pub(crate) fn of(policy: &Policy) -> Self {
+    #[must_use]
+    pub fn of(policy: &Policy) -> Self {
         Self { only: policy.carriers.clone(), never: policy.shut_out.clone() }
     }
 
