@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{output::human, resource::halts, suggest::did_you_mean};
 
-/// One example of each kind of subject on which replies are never published, whatever is
+/// One example of each kind of subject on which answers are never published, whatever is
 /// configured.
 const NEVER: [&str; 6] = [
     "$SYS.a",
@@ -48,7 +48,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "POLI-003",
-        title: "Gateways of one region expect replies on the same subjects",
+        title: "Gateways of one region expect answers on the same subjects",
         meaning: "Gateways of one region have different [broker] reply_subject or [export] \
                   reply_subjects. An answer may arrive at a gateway that does not expect it.",
         next: Advice::hint("use the same values at every gateway of the region"),
@@ -64,7 +64,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "POLI-005",
-        title: "Replies to --reply-to come back",
+        title: "Answers to --reply-to come back",
         meaning: "A client asked for answers on a subject of its own (choria req --reply-to), and \
                   its region does not allow answers there. They were dropped as \
                   reply-subject-refused. Requests for answers on reserved subjects are dropped \
@@ -300,7 +300,7 @@ fn reply_to(evidence: &Evidence) -> Outcome {
         let home = to.unwrap_or(&report.core.region);
         if REQUESTS.iter().any(|requests| covers(requests, subject)) {
             let text = format!(
-                "a request on {subject} was dropped in region {home}: it wants replies on a \
+                "a request on {subject} was dropped in region {home}: it wants answers on a \
                  reserved subject"
             );
             return Finding::warning(text)
@@ -325,7 +325,7 @@ fn useless_reply_subjects(evidence: &Evidence) -> Outcome {
     let findings = useless.map(|(report, entry)| {
         let gateway = &report.core.gateway;
         Finding::warning(format!(
-            "{entry} in [export] reply_subjects of {gateway} covers subjects on which replies are never published"
+            "{entry} in [export] reply_subjects of {gateway} covers subjects on which answers are never published"
         ))
     });
     Outcome::of(findings, "every entry")

@@ -87,7 +87,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "MEMB-017",
-        title: "Every site acts as a spoke",
+        title: "Every region in [spokes] acts as a site",
         meaning: "[spokes] matches a region whose gateway has not accepted that, because it has no \
                   seeds, a seed has not answered, or one does not name it as a site. It dials and \
                   expects the other sites.",
@@ -230,7 +230,7 @@ fn no_spoke(evidence: &Evidence) -> Outcome {
         return Outcome::inapplicable("no site has answered").independent();
     }
     let findings = sites.iter().filter(|core| !core.spokes.contains(&core.region)).map(|core| {
-        Finding::warning(format!("{} matches [spokes], but does not act as a spoke", core.gateway))
+        Finding::warning(format!("{} matches [spokes], but does not act as a site", core.gateway))
     });
     Outcome::of(findings, human::count(sites.len() as u64, "gateway"))
 }

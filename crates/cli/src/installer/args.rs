@@ -101,7 +101,7 @@ pub struct Args {
     /// Accept the list only if it has this fingerprint
     #[arg(long, value_name = "TEXT", requires = "join", help_heading = OTHER)]
     pub(crate) fingerprint: Option<String>,
-    /// Make the gateway a spoke of this region: it dials only the hub, and needs no open port. Its
+    /// Make the region a site of this hub: it dials only the hub, and needs no open port. Its
     /// seeds are the hub's gateways in the list, or those of --seed; may be repeated
     #[arg(long, value_name = "REGION", help_heading = OTHER)]
     pub(crate) hub: Vec<RegionId>,

@@ -45,7 +45,7 @@
     <testcase classname="antiphon.check.membership" name="MEMB-014 All gateways know the same gateways"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways agree)"/></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-015 Adverts are current everywhere"><skipped message="not checked at us-2, which did not answer (the rest: at 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-016 Every gateway answers"><system-out>warning: us-2 did not answer this command: no answer within 5s&#10;  -&gt; run antiphon status on that gateway&#10;docs/checks.md#memb-016</system-out></testcase>
-    <testcase classname="antiphon.check.membership" name="MEMB-017 Every site acts as a spoke"><skipped message="no site has answered"/></testcase>
+    <testcase classname="antiphon.check.membership" name="MEMB-017 Every region in [spokes] acts as a site"><skipped message="no site has answered"/></testcase>
   </testsuite>
   <testsuite name="links" tests="15" failures="1" errors="0" skipped="14">
     <testcase classname="antiphon.check.links" name="LINK-001 Every link is up"><failure message="the link from eu-1 to us-2 has been down for 1d: data connection: TLS handshake: peer closed the connection without goodbye" type="problem">the link from eu-1 to us-2 has been down for 1d: data connection: TLS handshake: peer closed the connection without goodbye&#10;  -&gt; antiphon links shows the reason in NOTES&#10;docs/checks.md#link-001</failure></testcase>
@@ -107,9 +107,9 @@
   <testsuite name="policy" tests="26" failures="0" errors="0" skipped="24">
     <testcase classname="antiphon.check.policy" name="POLI-001 Every region exports a collective"><system-out>3 regions</system-out></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-002 Gateways of one region export the same"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
-    <testcase classname="antiphon.check.policy" name="POLI-003 Gateways of one region expect replies on the same subjects"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
+    <testcase classname="antiphon.check.policy" name="POLI-003 Gateways of one region expect answers on the same subjects"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-004 Gateways of one region agree about transit"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
-    <testcase classname="antiphon.check.policy" name="POLI-005 Replies to --reply-to come back"><skipped message="not checked at us-2, which did not answer (the rest: none was refused recently)"/></testcase>
+    <testcase classname="antiphon.check.policy" name="POLI-005 Answers to --reply-to come back"><skipped message="not checked at us-2, which did not answer (the rest: none was refused recently)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-006 Entries of [export] reply_subjects have an effect"><skipped message="not checked at us-2, which did not answer (the rest: every entry)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-007 [federation] names lead to regions that exist"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-008 [federation] names mean the same at every gateway of a region"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>

@@ -35,10 +35,10 @@ pub struct PingArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
-    /// Stop after this number of replies
+    /// Stop after this number of answers
     #[arg(long, value_name = "N")]
     pub expect: Option<usize>,
-    /// The time to wait for replies, in seconds [default: the discovery timeout]
+    /// The time to wait for answers, in seconds [default: the discovery timeout]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub timeout: Option<Duration>,
     /// Only show the names of the nodes

@@ -46,16 +46,16 @@ pub struct ReqArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
-    /// The replies to show [default: as the agent's DDL specifies]
+    /// The answers to show [default: as the agent's DDL specifies]
     #[arg(long, value_enum, value_name = "WHICH")]
     pub display: Option<DisplayArg>,
     /// Print only the names of the nodes that answered, or of those that --display selects
     #[arg(long, conflicts_with_all = ["json", "output", "verbose", "reply_to"])]
     pub senders: bool,
-    /// Sort the replies by the names of the nodes
+    /// Sort the answers by the names of the nodes
     #[arg(long)]
     pub sort: bool,
-    /// Show the data of replies as it was received, and all statistics
+    /// Show the data of answers as it was received, and all statistics
     #[arg(short = 'v', long)]
     pub verbose: bool,
     /// Do not show a progress bar
@@ -65,7 +65,7 @@ pub struct ReqArgs {
     /// timeout]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub timeout: Option<Duration>,
-    /// Send the replies to this subject, and do not wait for them
+    /// Send the answers to this subject, and do not wait for them
     #[arg(long, value_name = "SUBJECT")]
     pub reply_to: Option<String>,
 }
@@ -87,21 +87,21 @@ pub struct BatchArgs {
     pub limit_seed: Option<u64>,
 }
 
-/// The replies to show.
+/// The answers to show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum DisplayArg {
-    /// Successful replies.
+    /// Successful answers.
     Ok,
-    /// Failed replies.
+    /// Failed answers.
     Failed,
-    /// All replies.
+    /// All answers.
     All,
-    /// No replies.
+    /// No answers.
     None,
 }
 
 impl ReqArgs {
-    /// Sends the request and prints the replies.
+    /// Sends the request and prints the answers.
     pub async fn run(mut self, console: &mut Console, environment: &Environment) -> ExitCode {
         // Reports mistakes in the request before connecting to a broker.
         let planned = self.connect.profile(environment);

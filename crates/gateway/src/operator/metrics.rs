@@ -96,7 +96,7 @@ fn process(page: &mut Page, report: &Report) {
     page.single("joined", "1 while the gateway is in its region's queue groups", flag(core.joined));
     page.single("observes", "1 while the gateway only observes requests", flag(core.observes));
     let is_hub = !core.spokes.is_empty() && !core.spokes.contains(&core.region);
-    page.single("hub", "1 if the gateway's own configuration has spokes", flag(is_hub));
+    page.single("hub", "1 if the gateway's own configuration names sites", flag(is_hub));
     page.single(
         "needs_spare",
         "1 if the region should have a second gateway",
@@ -230,7 +230,7 @@ fn fabric(page: &mut Page, report: &Report) {
         queues.into_iter().map(row).collect::<Vec<_>>()
     };
     let messages = waiting(|priority| priority == Priority::Message);
-    let help = "Bytes of requests and replies that wait for the region";
+    let help = "Bytes of requests and answers that wait for the region";
     page.gauge_by_region("queue_bytes", help, Max, messages);
     let events = waiting(|priority| priority != Priority::Message);
     let help = "Bytes of events and registration data that wait for the region";
