@@ -17,14 +17,30 @@ const LINE: &str = "req puppet disable --job freeze --batch 1 -C web";
 const LOCAL: [&str; 2] = ["a", "b"];
 const FAR: [&str; 3] = ["c.far.us", "d.far.us", "e.far.us"];
 
-/// Runs the command after a delay, and kills it when it has been woken so many times. Returns its exit
-/// code otherwise.
-async fn run_or_kill(site: &Site, delay: Duration, mut wakes: u32) -> Option<u8> {
+/// The point at which a command is killed.
+#[derive(Clone, Copy)]
+enum Kill {
+    /// It has been woken so many times. That point varies between runs, because `select!` is not seeded.
+    AfterWakes(u32),
+    /// A node has acted, and the command has not read its reply.
+    BeforeReply,
+}
+
+/// Runs the command after a delay. Returns its exit code, unless it is killed.
+async fn run_or_kill(site: &Site, delay: Duration, kill: Kill) -> Option<u8> {
     sleep(delay).await;
+    let acted = site.acted();
+    let mut wakes = 0;
     let mut command = Box::pin(site.run(LINE, &[]));
     poll_fn(|context| {
-        let Some(left) = wakes.checked_sub(1) else { return Poll::Ready(None) };
-        wakes = left;
+        let is_due = match kill {
+            Kill::AfterWakes(limit) => wakes == limit,
+            Kill::BeforeReply => site.acted() != acted,
+        };
+        if is_due {
+            return Poll::Ready(None);
+        }
+        wakes += 1;
         command.as_mut().poll(context).map(|ended| Some(ended.code()))
     })
     .await
@@ -50,7 +66,7 @@ async fn run_world(seed: u64) -> bool {
         }
         let [first, second] = [(); 2].map(|()| {
             let delay = Duration::from_secs(u64::from(random.next_u32() % 3));
-            run_or_kill(&site, delay, random.next_u32() % 60)
+            run_or_kill(&site, delay, Kill::AfterWakes(random.next_u32() % 60))
         });
         let codes = <[_; 2]>::from(tokio::join!(first, second));
         // The last message of a killed command may be on its way.
@@ -73,6 +89,23 @@ async fn killed_commands_act_once_and_claim_no_false_finish() {
     for seed in 0..SEEDS {
         finished += u64::from(run_world(seed).await);
     }
-    // A kill between a request and its reply leaves a silent node. Both ends must occur.
-    assert!((3..SEEDS - 2).contains(&finished), "{finished} of {SEEDS} jobs were finished");
+    assert!(finished >= 3, "{finished} of {SEEDS} jobs were finished");
+}
+
+/// Random kills seldom hit this point, so it is tried for each node.
+#[tokio::test(start_paused = true)]
+async fn kill_before_a_reply_leaves_the_job_unfinished_and_repeats_no_action() {
+    let nodes = [&LOCAL[..], &FAR].concat();
+    for kills in 1..=nodes.len() {
+        let (site, _) = Site::listed(&nodes).await;
+        for _ in 0..kills {
+            assert_eq!(run_or_kill(&site, Duration::ZERO, Kill::BeforeReply).await, None);
+        }
+        assert_eq!(site.acted().len(), kills);
+
+        let ended = site.run(LINE, &[]).await;
+        assert_ne!(ended.code(), 0);
+        assert!(ended.err.contains(&format!("{kills} silent")), "{}", ended.err);
+        assert_eq!(site.acted(), nodes);
+    }
 }
