@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use antiphon_tests::{Caller, Fabric, Peer, pong};
+use antiphon_lab::http;
+use antiphon_tests::{Caller, Fabric, Peer, pong, run};
 use tokio::time::Instant;
 
 /// Sends one request, to which the other region sends `count` answers at once.
@@ -24,8 +25,26 @@ async fn burst(fabric: &Fabric, number: u64, count: usize) {
     });
     let answers = client.answers(count, Duration::from_secs(60)).await;
     answering.await.unwrap();
-    assert_eq!(answers.len(), count, "every answer");
+    assert_eq!(answers.len(), count, "{}", explain_loss(fabric, &mut client).await);
     assert!(answers.values().all(|copies| *copies == 1), "each once");
+}
+
+/// Returns the evidence that shows whether missing answers were late, dropped or lost.
+async fn explain_loss(fabric: &Fabric, client: &mut Peer) -> String {
+    let mut parts = vec![format!("{} answers came late", client.barrier().await.len())];
+    let lab = fabric.lab.dir().display().to_string();
+    for command in ["drops", "requests"] {
+        let output = run(&[command, "--all-gateways", "--lab", &lab]).await;
+        parts.push(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned());
+    }
+    // A broker that disconnects the client discards answers that count as delivered.
+    for monitor in fabric.lab.region("eu").unwrap().broker().monitors() {
+        let address = monitor.trim_start_matches("http://").parse().unwrap();
+        parts.extend(http::get(address, "/connz?state=all").await.map(|answer| answer.body));
+    }
+    let logs = fabric.gateways().map(|gateway| gateway.process().log());
+    parts.extend(logs.map(|log| std::fs::read_to_string(log).unwrap()));
+    parts.join("\n")
 }
 
 #[tokio::test(flavor = "multi_thread")]
