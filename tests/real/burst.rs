@@ -39,7 +39,7 @@ async fn explain_loss(fabric: &Fabric, client: &mut Peer) -> String {
     }
     // A broker that disconnects the client discards answers that count as delivered.
     for monitor in fabric.lab.region("eu").unwrap().broker().monitors() {
-        let address = monitor.trim_start_matches("http://").parse().unwrap();
+        let address = monitor.replace("http://localhost", "127.0.0.1").parse().unwrap();
         parts.extend(http::get(address, "/connz?state=all").await.map(|answer| answer.body));
     }
     let logs = fabric.gateways().map(|gateway| gateway.process().log());
