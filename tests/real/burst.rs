@@ -52,6 +52,11 @@ async fn a_burst_of_replies_arrives_whole() {
     let fabric = Fabric::up(|options| {
         options.regions = 2;
         options.nodes = 0;
+        // The test's client is not optimised, and misses the lab's pings while it reads a backlog on a busy
+        // machine. So its broker has Choria's interval. The gateways that read the burst keep the lab's.
+        options.broker_extra = |region| {
+            if region == "eu" { "ping_interval: \"2m\"\n".to_owned() } else { String::new() }
+        };
     })
     .await;
     burst(&fabric, 1, 2_000).await;
