@@ -43,9 +43,7 @@ pub(super) fn second_way(evidence: &Evidence) -> Outcome {
 fn helpful_carriers(evidence: &Evidence) -> BTreeMap<&RegionId, &Settings> {
     let carriers = Carriers::of(evidence);
     let linked = linked_regions(evidence);
-    let neighbours = neighbours(&linked);
-    let transit = transit_regions(evidence);
-    let consent = Consent::of(evidence);
+    let detours = Detours::of(evidence, &linked);
     let mut helpful = BTreeMap::new();
     for &(region, other) in linked.iter().filter(|(region, other)| region < other) {
         let new = carriers.between(region.as_str(), other.as_str()).filter(|report| {
@@ -53,13 +51,11 @@ fn helpful_carriers(evidence: &Evidence) -> BTreeMap<&RegionId, &Settings> {
             !helpful.contains_key(third)
                 && linked.contains(&(third, region))
                 && linked.contains(&(third, other))
-                && consent.allows(third, [region, other])
+                && detours.consent.allows(third, [region, other])
         });
         let new: Vec<_> =
             new.map(|report| (&report.core.region, &report.daemon.settings)).collect();
-        let carries =
-            |third: &RegionId| transit.contains(third) && consent.allows(third, [region, other]);
-        if !new.is_empty() && !has_detour(region, other, &neighbours, carries) {
+        if !new.is_empty() && !detours.exists(region, other) {
             helpful.extend(new);
         }
     }
@@ -114,13 +110,14 @@ fn ordered_down(evidence: &Evidence) -> impl Iterator<Item = (&RegionId, &Region
 
 pub(super) fn detour(evidence: &Evidence) -> Outcome {
     let linked = linked_regions(evidence);
-    let transit = transit_regions(evidence);
+    let detours = Detours::of(evidence, &linked);
     let (regions, closed) = (evidence.region_names(), evidence.closed_regions());
     if regions.len() < 3 {
         return Outcome::inapplicable("there is no third region that could help").independent();
     }
     // Transit is off unless operators choose it, so its absence is no fault.
-    let carriers: Vec<_> = regions.into_iter().filter(|third| transit.contains(third)).collect();
+    let carriers: Vec<_> =
+        regions.into_iter().filter(|third| detours.transit.contains(third)).collect();
     // A region that cannot be dialled has no link with a third one of this kind, and a spoke has
     // links only with its hubs.
     let can_link = |end: &RegionId, third: &RegionId| {
@@ -133,20 +130,14 @@ pub(super) fn detour(evidence: &Evidence) -> Outcome {
                 carriers.iter().any(|third| can_link(region, third) && can_link(other, third))
             },
         );
-    let consent = Consent::of(evidence);
     let (pairs, restricted): (Vec<_>, Vec<_>) = pairs.into_iter().partition(|&(region, other)| {
         carriers.iter().any(|third| {
             can_link(region, third)
                 && can_link(other, third)
-                && consent.allows(third, [region, other])
+                && detours.consent.allows(third, [region, other])
         })
     });
-    let neighbours = neighbours(&linked);
-    let alone = pairs.iter().filter(|(region, other)| {
-        let carries =
-            |third: &RegionId| transit.contains(third) && consent.allows(third, [region, other]);
-        !has_detour(region, other, &neighbours, carries)
-    });
+    let alone = pairs.iter().filter(|(region, other)| !detours.exists(region, other));
     let findings = alone.map(|(region, other)| {
         Finding::warning(format!(
             "no third region would carry the traffic between {region} and {other} if their links failed"
@@ -162,28 +153,42 @@ pub(super) fn detour(evidence: &Evidence) -> Outcome {
     Outcome::of(findings, good)
 }
 
-/// Returns true if `to` can be reached from `from` without their direct links, through regions that
-/// `carries` accepts.
-fn has_detour(
-    from: &RegionId,
-    to: &RegionId,
-    neighbours: &BTreeMap<&RegionId, Vec<&RegionId>>,
-    carries: impl Fn(&RegionId) -> bool,
-) -> bool {
-    let mut seen = BTreeSet::from([from]);
-    let mut next = vec![from];
-    while let Some(here) = next.pop() {
-        for there in neighbours.get(here).into_iter().flatten() {
-            if *there == to && here == from {
-                continue;
-            }
-            if *there == to {
-                return true;
-            }
-            if carries(there) && seen.insert(there) {
-                next.push(there);
-            }
+/// The facts that decide whether other regions can carry the traffic between two.
+struct Detours<'a> {
+    neighbours: BTreeMap<&'a RegionId, Vec<&'a RegionId>>,
+    transit: BTreeSet<&'a RegionId>,
+    consent: Consent<'a>,
+}
+
+impl<'a> Detours<'a> {
+    fn of(evidence: &'a Evidence, linked: &Pairs<'a>) -> Self {
+        Self {
+            neighbours: neighbours(linked),
+            transit: transit_regions(evidence),
+            consent: Consent::of(evidence),
         }
     }
-    false
+
+    /// Returns true if `to` can be reached from `from` without their direct links, through regions that
+    /// allow transit and that no policy excludes.
+    fn exists(&self, from: &RegionId, to: &RegionId) -> bool {
+        let mut seen = BTreeSet::from([from]);
+        let mut next = vec![from];
+        while let Some(here) = next.pop() {
+            for there in self.neighbours.get(here).into_iter().flatten() {
+                if *there == to && here == from {
+                    continue;
+                }
+                if *there == to {
+                    return true;
+                }
+                let carries =
+                    self.transit.contains(there) && self.consent.allows(there, [from, to]);
+                if carries && seen.insert(there) {
+                    next.push(there);
+                }
+            }
+        }
+        false
+    }
 }
