@@ -112,10 +112,10 @@ fn signatures_of_eu(fabric: &Fabric, gateway: &str) -> Vec<serde_json::Value> {
         .collect()
 }
 
-/// Runs a gateway in this process, whose hello and adverts have the version 0.4.0.
+/// Runs a gateway in this process, whose hello and adverts have the version 0.5.0.
 async fn start_outdated(file: &Path) -> Daemon {
     let mut config = antiphon_gateway::config::check(file).unwrap();
-    config.core.contact.version = "0.4.0".to_owned();
+    config.core.contact.version = "0.5.0".to_owned();
     let rules = stored_link_rules(&config).unwrap();
     let mut environment = Box::pin(real_environment(&config, rules)).await.unwrap();
     environment.state = None;
@@ -126,7 +126,7 @@ async fn start_outdated(file: &Path) -> Daemon {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
 async fn an_outdated_gateway_is_refused_with_advice_until_it_is_upgraded() {
-    const ADVICE: &str = "runs 0.4.0 or earlier: upgrade it to 0.5.0 first";
+    const ADVICE: &str = "runs 0.5.0 or earlier: upgrade it to 0.6.0 first";
     let mut fabric = Fabric::up(|options| (options.regions, options.gateways) = (3, 1)).await;
     fabric.restart_as("us-1", &program_in(PREVIOUS)).await;
     fabric.whole().await;

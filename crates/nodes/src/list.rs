@@ -83,8 +83,7 @@ impl NodeList {
             cluster: Cluster::default(),
             schedule: Schedule::default(),
             sources: BTreeMap::new(),
-            // Siblings of 0.5.0 rely on a version that grows with each start of the gateway.
-            version: millis(now.unix),
+            version: 0,
             revision: 0,
             review_at: None,
             reading: 1,

@@ -119,7 +119,7 @@ pub struct RegionSpec {
     pub broker: Option<Between>,
     /// The release that its gateways imitate. Default: this one.
     pub release: Option<antiphon_core::Release>,
-    /// The former way to select a release: `false` means `release = "0.5.0"`.
+    /// The former way to select a release: `false` means `release = "0.6.0"`.
     pub grouped_replies: Option<bool>,
     /// The service agents that all of its nodes run.
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Release {
     /// The release before this one. Scenarios that name an older release mean this one.
-    #[serde(rename = "0.5.0", alias = "0.4.0", alias = "0.3.0", alias = "0.2.0")]
-    V0_5,
+    #[serde(rename = "0.6.0", alias = "0.5.0", alias = "0.4.0", alias = "0.3.0", alias = "0.2.0")]
+    V0_6,
     /// This release, or a newer one.
     #[default]
     #[serde(rename = "current")]
@@ -18,7 +18,7 @@ impl Release {
     /// Returns true if gateways with this version are too old for a link.
     #[must_use]
     pub fn is_refused(version: &str) -> bool {
-        is_before_0_4(version) || version.starts_with("0.4.")
+        is_before_0_4(version) || ["0.4.", "0.5."].iter().any(|older| version.starts_with(older))
     }
 
     /// Returns true if a gateway with this version answers the questions of clients.
@@ -38,7 +38,7 @@ impl Release {
     #[must_use]
     pub const fn version(self) -> &'static str {
         match self {
-            Self::V0_5 => "0.5.0",
+            Self::V0_6 => "0.6.0",
             Self::Current => env!("CARGO_PKG_VERSION"),
         }
     }

@@ -59,7 +59,7 @@ impl NodeList {
         let details = page.details.take().unwrap_or_default();
         let fresh = Source { started_ms: details.started_ms, heard: now.mono, ..Source::default() };
         let source = self.sources.remove(sibling);
-        // Versions begin with the clock at each start, so they mean nothing after a restart.
+        // Versions begin again at each start, so those from before a restart mean nothing.
         let has_restarted = |source: &Source| {
             source.started_ms != fresh.started_ms || page.version < source.version
         };
@@ -117,30 +117,11 @@ impl NodeList {
             self.limit_dates(date.unix);
         }
         for view in &page.nodes {
-            let profile = self.share(self.profile_in(view, details));
+            let profile = self.share(profile_in(view, details));
             self.take(&view.name, Node::of_view(view, profile, now.mono), details, now.mono);
         }
         self.read_secs = self.read_secs.max(page.read_secs);
         self.version != before
-    }
-
-    fn profile_in(&self, view: &NodeView, page: &ListDetails) -> Profile {
-        let mut profile = Profile {
-            server: view.server.clone(),
-            collectives: view.collectives.join(BETWEEN),
-            ..Profile::default()
-        };
-        if let Some(details) = &view.details {
-            profile.server_id.clone_from(&details.server_id);
-            profile.agents =
-                details.agents.and_then(|number| page.agent_lists.get(number)).cloned();
-        } else if let Some(own) = self.nodes.get(view.name.as_str())
-            && own.since_secs == view.since_secs
-        {
-            // A gateway of 0.5.0 knows less about the same connection.
-            profile = Profile::clone(&own.profile);
-        }
-        profile
     }
 
     fn take(&mut self, name: &str, mut theirs: Node, page: &ListDetails, now: Duration) {
@@ -198,4 +179,17 @@ fn winner(own: &Node, theirs: &Node, sole_reader: Option<Side>) -> Option<Side> 
     } else {
         (is_later || theirs.follows_move_from(own)).then_some(Side::Theirs)
     }
+}
+
+fn profile_in(view: &NodeView, page: &ListDetails) -> Profile {
+    let mut profile = Profile {
+        server: view.server.clone(),
+        collectives: view.collectives.join(BETWEEN),
+        ..Profile::default()
+    };
+    if let Some(details) = &view.details {
+        profile.server_id.clone_from(&details.server_id);
+        profile.agents = details.agents.and_then(|number| page.agent_lists.get(number)).cloned();
+    }
+    profile
 }

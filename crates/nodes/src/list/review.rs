@@ -91,7 +91,7 @@ impl NodeList {
             let State::Missed { ending, since } = node.state else { continue };
             if node.has_stopped() || since + return_time <= now {
                 node.state = State::Left(ending);
-                // Gateways of 0.5.0 take only entries with a later date.
+                // Siblings prefer the entry with the later date.
                 node.changed_ms = node.changed_ms.saturating_add(1);
                 node.mark_for_copies(&mut self.version);
             } else {

@@ -119,7 +119,7 @@ impl Topology {
         if vouch_for.contains(&id) {
             return Err(fault(span, format!("vouches: {region} cannot vouch for its own callers")));
         }
-        let former = (spec.grouped_replies == Some(false)).then_some(Release::V0_5);
+        let former = (spec.grouped_replies == Some(false)).then_some(Release::V0_6);
         let version = spec.release.or(former).unwrap_or_default().version().to_owned();
         let receive = WantedEvents { kinds: spec.receives, ..WantedEvents::default() };
         let events = NodeEventsConfig { send: spec.sends, receive, ..NodeEventsConfig::default() };

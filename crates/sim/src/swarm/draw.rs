@@ -226,7 +226,7 @@ impl Draw {
     fn older_gateways(&mut self) {
         if self.chance.happens(0.25) {
             let name = self.name();
-            self.regions.entry(name).or_default().release = Some(antiphon_core::Release::V0_5);
+            self.regions.entry(name).or_default().release = Some(antiphon_core::Release::V0_6);
         }
     }
 

@@ -255,7 +255,7 @@ impl Hinting {
 
     /// Advertises the new state of the known nodes.
     pub(crate) fn on_nodes_changed(&mut self, nodes: &KnownNodes, now: Now) {
-        // Gateways of 0.5.0 expect answers for as long as the hints list an identity.
+        // Other gateways expect answers for as long as the hints list an identity.
         let has_emptied = self.local.collectives().any(|(collective, known)| {
             !known.read().is_empty() && nodes.expected_by_list(collective) == Some(false)
         });

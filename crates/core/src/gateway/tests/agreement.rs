@@ -342,7 +342,7 @@ fn halts_cost_an_idle_fabric_nothing() {
 fn halts_and_lifts_cross_a_gateway_of_the_previous_release() {
     let mut net = Net::row(&["eu"]);
     net.handle("eu", halt("before"));
-    net.start("us", |config| config.imitate(Release::V0_5));
+    net.start("us", |config| config.imitate(Release::V0_6));
     net.start("ap", |_| {});
     net.link("eu", "us");
     net.link("us", "ap");

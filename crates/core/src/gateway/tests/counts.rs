@@ -95,7 +95,7 @@ fn query_for_foreign_replies_is_ignored() {
 #[test]
 fn previous_release_orders_a_count() {
     let mut settings = config("eu", "eu-1");
-    settings.imitate(Release::V0_5);
+    settings.imitate(Release::V0_6);
     let mut bench = Bench::with(settings);
     discover(&mut bench);
     assert!(matches!(ask(&mut bench), (Some(_), 1)));

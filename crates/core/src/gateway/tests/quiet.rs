@@ -193,7 +193,7 @@ fn a_downgraded_gateway_needs_no_refreshes() {
         net.run(6);
         assert!(net.knows("ap", "eu") && net.reaches("ap", "eu"));
     };
-    restart(&mut net, |config| config.imitate(crate::Release::V0_5));
+    restart(&mut net, |config| config.imitate(crate::Release::V0_6));
     net.run(250);
     assert!(is_quiet(&net));
     assert!(net.knows("ap", "eu") && net.knows("eu", "ap"));

@@ -46,7 +46,7 @@ impl Draw {
             peers: is_closed.then(|| vec![hub.to_owned()]),
             reach: if is_closed { Reach::Siblings } else { Reach::All },
             site: is_closed && !is_earlier,
-            release: is_earlier.then_some(Release::V0_5),
+            release: is_earlier.then_some(Release::V0_6),
             ..RegionSpec::default()
         }
     }
