@@ -1,6 +1,7 @@
 //! `antiphon playbook run`: starts a run.
 
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
 use antiphon_playbook::Mask;
 use antiphon_wire::Version;
@@ -23,7 +24,7 @@ use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::{Access, Job, State as NodeState, now_ms};
 use crate::playbook::{
-    Begun, Driver, Event, Folder, Omitted, Playbook, Report, Secrets, Setup, State, Store,
+    Begun, Driver, Event, Folder, Lock, Omitted, Playbook, Report, Secrets, Setup, State, Store,
     StoreError, Way, Work, check, check_tasks, find_inputs, timeouts,
 };
 use crate::request::new_request_id;
@@ -68,7 +69,8 @@ impl Prepared {
     /// configuration.
     pub(super) async fn new(
         file: &FileArgs,
-        (connect, tasks): (&ConnectArgs, &TasksFromArgs),
+        tasks: &TasksFromArgs,
+        config: impl FnOnce() -> Result<Config, CommandError>,
         environment: &Environment,
     ) -> Result<Self, PlaybookError> {
         let (text, playbook) = read(&file.file)?;
@@ -76,7 +78,7 @@ impl Prepared {
         let folder = environment.folder.join(folder);
         let given = find_inputs(&playbook, pairs(&file.inputs)?, &folder, environment)?;
         let inputs = playbook.bind(&given).map_err(PlaybookError::Inputs)?;
-        let config = connect.profile(environment)?.config;
+        let config = config()?;
         let setup = Setup { inputs: inputs.clone(), ..Setup::default() };
         let values = setup.values(&playbook, Secrets::Plain);
         let mut problems = check(&playbook, &values, &config.libraries);
@@ -125,26 +127,72 @@ impl Prepared {
     }
 }
 
+/// A run that may begin as soon as it has its nodes.
+struct Ready {
+    prepared: Prepared,
+    screen: Screen,
+    store: Store,
+    lock: Option<Lock>,
+}
+
 impl RunPlaybookArgs {
+    /// Runs the command with an existing client, and returns its exit code.
+    pub async fn run_with(
+        &self,
+        client: &mut Client,
+        console: &mut Console,
+        environment: &Environment,
+    ) -> ExitCode {
+        let result = match self.prepare(|| Ok(client.config.clone()), console, environment).await {
+            Ok(ready) => Box::pin(self.on_nodes(ready, client, console, environment)).await,
+            Err(error) => Err(error),
+        };
+        super::end(result, console)
+    }
+
     pub(super) async fn begin(
         self,
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Verdict, PlaybookError> {
+        let config = || Ok(self.connect.profile(environment)?.config);
+        let ready = self.prepare(config, console, environment).await?;
+        let mut client = client(&self.connect, console, environment).await?;
+        let result = Box::pin(self.on_nodes(ready, &mut client, console, environment)).await;
+        client.close().await;
+        result
+    }
+
+    /// Makes the checks that need no broker, and takes the playbook's lock.
+    async fn prepare(
+        &self,
+        config: impl FnOnce() -> Result<Config, CommandError>,
+        console: &Console,
+        environment: &Environment,
+    ) -> Result<Ready, PlaybookError> {
         self.connect.check_region()?;
-        let prepared = Prepared::new(&self.file, (&self.connect, &self.tasks), environment).await?;
+        let prepared = Prepared::new(&self.file, &self.tasks, config, environment).await?;
         // A set may read its list from `/dev/stdin`.
         if prepared.playbook.nodes.values().all(|set| set.list.is_none()) {
             refuse_list("the playbook", environment)?;
         }
-        let mut screen = Screen::new(self.yes, self.format, console);
+        let screen = Screen::new(self.yes, self.format, console);
         if let Some(step) = asks_a_person(&prepared.playbook).filter(|_| !screen.can_ask()) {
             return Err(PlaybookError::NobodyToAsk { step });
         }
         let store = Store::of(environment)?;
         let lock = prepared.playbook.lock.as_deref().map(|lock| store.lock(lock)).transpose()?;
-        let mut client = client(&self.connect, console, environment).await?;
-        let mut job = finish::open(&prepared, Access::Append, &client, console)?;
+        Ok(Ready { prepared, screen, store, lock })
+    }
+
+    async fn on_nodes(
+        &self,
+        Ready { prepared, mut screen, store, lock }: Ready,
+        client: &mut Client,
+        console: &mut Console,
+        environment: &Environment,
+    ) -> Result<Verdict, PlaybookError> {
+        let mut job = finish::open(&prepared, Access::Append, client, console)?;
         let context = SearchContext {
             folder: &prepared.folder,
             own_region: own_region(&self.connect, &prepared, environment)?,
@@ -153,11 +201,11 @@ impl RunPlaybookArgs {
         let found = if job.is_idle() {
             Found::default()
         } else {
-            let found = find(&prepared, &context, &mut job, &mut client, console).await;
+            let found = find(&prepared, &context, &mut job, client, console).await;
             found.inspect_err(|error| release_name(&mut job, error))?
         };
         let mut begun =
-            prepared.begun(&found, (&self.connect, &self.tasks), &client, environment)?;
+            prepared.begun(&found, (&self.connect, &self.tasks), client, environment)?;
         // A job that only waits has not looked for the regions that a rollout names.
         if !(job.is_named() && found.fleet.regions.is_empty()) {
             let planned = outline(&prepared.playbook, &begun.setup, &found.excluded)?;
@@ -166,7 +214,7 @@ impl RunPlaybookArgs {
         begun.setup.fleet.remove(&found.excluded);
         let mut omitted = finish::omitted(&prepared.playbook, &found);
         if finish::is_repeatable(&prepared.playbook) {
-            job::store(&mut job, &client);
+            job::store(&mut job, client);
         }
         // Programs and webhooks must not run again for a job that has no node left.
         if begun.setup.fleet.regions.is_empty() && (job.is_named() || !found.excluded.is_empty()) {
@@ -176,7 +224,7 @@ impl RunPlaybookArgs {
             return finish::conclude(
                 job,
                 Ended { report: &report, omitted, result },
-                &client,
+                client,
                 console,
             );
         }
@@ -190,8 +238,7 @@ impl RunPlaybookArgs {
         let inputs = prepared.inputs;
         let tasks = prepared.tasks;
         let run = Running { playbook: prepared.playbook, folder, begun, inputs, tasks, job };
-        let verdict = run.drive(&mut client, console, &mut screen, |_| vec![Event::Started]).await;
-        client.close().await;
+        let verdict = run.drive(client, console, &mut screen, |_| vec![Event::Started]).await;
         drop(lock);
         verdict
     }

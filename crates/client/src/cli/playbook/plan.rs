@@ -154,7 +154,8 @@ impl PlanArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Verdict, PlaybookError> {
-        let prepared = Prepared::new(&self.file, (&self.connect, &self.tasks), environment).await?;
+        let config = || Ok(self.connect.profile(environment)?.config);
+        let prepared = Prepared::new(&self.file, &self.tasks, config, environment).await?;
         let mut client = client(&self.connect, console, environment).await?;
         let mut job = finish::open(&prepared, Access::Read, &client, console)?;
         let context = SearchContext {
