@@ -80,7 +80,7 @@ fn results(request: &Transport, reply: &Transport) -> (Results, antiphon_client:
     (Results { agent, action, replies: vec![reply], stats }, described)
 }
 
-fn compare(file: &str, rendered: &str) {
+pub(crate) fn compare(file: &str, rendered: &str) {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(file);
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(&path, rendered).unwrap();

@@ -193,6 +193,19 @@ impl Site {
         path.display().to_string()
     }
 
+    /// Writes a task, and returns the command that runs it.
+    fn task(&self) -> String {
+        fs::create_dir_all(self.home.path().join("shop/tasks")).unwrap();
+        self.write("shop/tasks/deploy.sh", "#!/bin/sh\n");
+        format!("tasks run shop::deploy --modules {}", self.home.path().display())
+    }
+
+    /// Writes a playbook with these steps for the set `fleet`, and returns the command that runs it.
+    fn playbook(&self, set: &str, steps: &str) -> String {
+        let text = format!("playbook: 1\nname: roll\nnodes: {{fleet: {set}}}\nsteps: [{steps}]\n");
+        format!("playbook run {}", self.write("roll.yaml", &text))
+    }
+
     /// Returns the nodes that got an action, once for each time.
     fn acted(&self) -> Vec<String> {
         let log = self.log.lock().unwrap();

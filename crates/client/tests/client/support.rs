@@ -2,6 +2,7 @@
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ use antiphon_broker::{
     Broker, BrokerCommand, BrokerEvent, MemoryBroker, Publication, SubscriptionId,
 };
 use antiphon_client::cli::{
-    CommandError, FactsArgs, FindArgs, JobsArgs, PingArgs, ReqArgs, TasksCommand, Verdict,
+    CommandError, FactsArgs, FindArgs, JobsArgs, PingArgs, PlaybookCommand, ReqArgs, TasksCommand,
+    Verdict,
 };
 use antiphon_client::config::{Config, Profile, Security};
 use antiphon_client::render::Style;
@@ -128,6 +130,8 @@ pub(crate) enum Command {
     Jobs(JobsArgs),
     #[command(subcommand)]
     Tasks(TasksCommand),
+    #[command(subcommand)]
+    Playbook(PlaybookCommand),
 }
 
 /// The result of a command, and its output.
@@ -197,8 +201,19 @@ pub(crate) async fn run_command(
             status.status(client, &mut console, environment).await
         }
         Command::Tasks(other) => panic!("{other:?} asks no nodes"),
+        Command::Playbook(PlaybookCommand::Run(run)) => {
+            result_of(Box::pin(run.run_with(client, &mut console, environment)).await)
+        }
+        Command::Playbook(other) => result_of(other.run(&mut console, environment).await),
     };
     Ended { result, out: out.text(), err: err.text() }
+}
+
+/// Returns the result that has this exit code.
+fn result_of(code: ExitCode) -> Result<Verdict, CommandError> {
+    let verdicts = [Verdict::Good, Verdict::Partial, Verdict::Nobody, Verdict::Usage];
+    let verdict = verdicts.into_iter().find(|verdict| ExitCode::from(verdict.code()) == code);
+    verdict.ok_or(CommandError::Unfinished)
 }
 
 /// Runs a command line with an existing client.

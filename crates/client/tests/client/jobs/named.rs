@@ -202,10 +202,7 @@ async fn failed_download_is_a_problem_but_the_node_stays_askable() {
     assert_ends(&site.run(&task_line(&site), &[]).await, 2, "1 done; left: 1 missed");
 }
 
-/// Writes a task, and returns the command that runs it as a job.
+/// Returns the command that runs a task as a job.
 fn task_line(site: &Site) -> String {
-    fs::create_dir_all(site.home.path().join("shop/tasks")).unwrap();
-    site.write("shop/tasks/deploy.sh", "#!/bin/sh\n");
-    let modules = site.home.path().display();
-    format!("tasks run shop::deploy --modules {modules} --job x --batch 1 --timeout 9")
+    format!("{} --job x --batch 1 --timeout 9", site.task())
 }

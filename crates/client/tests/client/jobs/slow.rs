@@ -1,5 +1,7 @@
 //! Two commands at once with one `--job`, which are killed at random points while nodes return.
 
+mod table;
+
 use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
