@@ -1,14 +1,14 @@
 //! A hash of everything that happens in a run. The same seed gives the same hash on every machine.
 
-use std::time::Duration;
+use std::{fmt::Debug, time::Duration};
 
 use antiphon_core::{Action, Event, LinkFact, LinkOrder, Sequenced};
 
-use crate::world::Slot;
+use crate::{watch::FinishedSearch, world::Slot};
 
 const PRIME: u64 = 0x0000_0100_0000_01b3;
 
-/// An FNV-1a hash of all events and actions, calculated word by word.
+/// An FNV-1a hash of all events, actions and verdicts, calculated word by word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Trace(u64);
 
@@ -37,6 +37,29 @@ impl Trace {
         let (kind, number) = action_words(action);
         self.word(kind);
         self.word(number);
+    }
+
+    /// Adds the time of a search's verdict, and everything in it that a command can read.
+    pub(crate) fn verdict(&mut self, search: &FinishedSearch) {
+        let FinishedSearch { period, found, judgement, .. } = search;
+        let parts: [&dyn Debug; 15] = [
+            period,
+            found,
+            &judgement.missing,
+            &judgement.notes,
+            &judgement.known_regions,
+            &judgement.open_regions,
+            &judgement.has_obstacle,
+            &judgement.own_region,
+            &judgement.local_regions,
+            &judgement.excluded_regions,
+            &judgement.missed,
+            &judgement.unlisted,
+            &judgement.unmatched,
+            &judgement.is_predicted,
+            &judgement.has_mute_gateway,
+        ];
+        self.word(text(&format!("{parts:?}")));
     }
 
     fn word(&mut self, word: u64) {

@@ -250,15 +250,10 @@ impl World {
             Finding::Unneeded => {}
         }
         let period = began..self.now;
-        self.inspect_search(FinishedSearch {
-            region,
-            filter,
-            thoroughness,
-            requests,
-            period,
-            found,
-            judgement,
-        });
+        let search =
+            FinishedSearch { region, filter, thoroughness, requests, period, found, judgement };
+        self.trace.verdict(&search);
+        self.inspect_search(search);
     }
 }
 
