@@ -71,14 +71,15 @@ pub(crate) struct Shortfall {
 
 impl Missed {
     pub(crate) fn of(judgement: &Judgement) -> Self {
-        let mut unlisted_regions = judgement.unlisted.clone();
-        for lost in judgement.missing.regions.iter().chain(&judgement.missing.away) {
+        let mut unlisted_regions = judgement.unlisted();
+        let missing = judgement.missing();
+        for lost in missing.regions.iter().chain(&missing.away) {
             unlisted_regions.remove(&lost.region);
         }
-        let nodes = judgement.missed.iter();
+        let nodes = judgement.missed().into_iter();
         Self {
             nodes: nodes
-                .map(|(region, nodes)| (region.clone(), MissedInRegion::of(nodes)))
+                .map(|(region, nodes)| (region.to_owned(), MissedInRegion::of(nodes)))
                 .collect(),
             unlisted_regions,
             excluded_regions: BTreeSet::new(),

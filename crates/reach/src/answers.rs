@@ -171,6 +171,13 @@ impl Answers {
         excluded.filter(|region| !is_open(region)).cloned().collect()
     }
 
+    /// Returns the names of a federated client that stand for no region at any gateway.
+    pub(crate) fn unknown_federations(&self) -> impl Iterator<Item = &String> {
+        let mut lists = self.ranked().into_iter().map(|it| &it.answer.unknown_federations);
+        let first = lists.next().into_iter().flatten();
+        first.filter(move |name| lists.clone().all(|unknown| unknown.contains(name)))
+    }
+
     /// Returns the regions that should get the request, sorted by name.
     pub(crate) fn regions(&self) -> impl Iterator<Item = Region<'_>> {
         let mut regions = BTreeMap::new();

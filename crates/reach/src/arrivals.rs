@@ -25,18 +25,24 @@ struct Stream {
     last: Duration,
 }
 
-/// The result of comparing a region's replies with its count.
+/// The difference between a region's replies and its count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Comparison {
-    Whole,
-    Short {
-        arrived: u64,
-        counted: u64,
-    },
-    /// Enough replies have arrived, but some are of nodes that answered after the count.
-    Different {
-        counted: u64,
-    },
+pub(crate) struct Mismatch {
+    /// The replies that have arrived, up to the counted number. If it is that number, some are of nodes
+    /// that answered after the count.
+    pub(crate) arrived: u64,
+    pub(crate) counted: u64,
+}
+
+impl Mismatch {
+    pub(crate) fn text(self) -> String {
+        let Self { arrived, counted } = self;
+        if arrived < counted {
+            format!("only {arrived} of its {counted} answers arrived")
+        } else {
+            format!("some of its first {counted} answers did not arrive")
+        }
+    }
 }
 
 impl Arrivals {
@@ -58,7 +64,8 @@ impl Arrivals {
         streams.map(|(_, stream)| stream.last).max()
     }
 
-    pub(crate) fn compare(&self, region: &str, shares: &[Share]) -> Comparison {
+    /// Returns `None` if all replies that a region's gateways have counted have arrived.
+    pub(crate) fn mismatch(&self, region: &str, shares: &[Share]) -> Option<Mismatch> {
         let mut arrived = 0;
         let mut counted: u64 = 0;
         let mut is_different = false;
@@ -74,12 +81,6 @@ impl Arrivals {
             is_different |= share.refused == 0
                 && first.is_ok_and(|index| summaries.get(index) != Some(&share.senders));
         }
-        if arrived < counted {
-            Comparison::Short { arrived, counted }
-        } else if is_different {
-            Comparison::Different { counted }
-        } else {
-            Comparison::Whole
-        }
+        (arrived < counted || is_different).then_some(Mismatch { arrived, counted })
     }
 }

@@ -17,11 +17,11 @@ use antiphon_wire::reach::{Answer, Question, ReachQuestion, Scope, SenderHash};
 use self::attempt::{Attempt, DOUBT_WAIT, FIRST_ANSWER_WAIT, LEAD, OVERTIME_MAX};
 use crate::answers::Received;
 use crate::arrivals::Arrivals;
-use crate::judge::{Judgement, Observed, judge};
+use crate::judge::Observed;
 use crate::known::{Expected, KnownNodes};
 use crate::{
-    Arrival, Asker, Audience, Dialogue, Finding, Gateways, INTERRUPTED, Origin, Sent, Silence,
-    Step, Thoroughness, WINDOW,
+    Arrival, Asker, Audience, Dialogue, Finding, Gateways, Judgement, Origin, Sent, Silence, Step,
+    Thoroughness, WINDOW,
 };
 
 /// The time after the first question from which a beacon shows that a silent gateway is alive.
@@ -89,14 +89,14 @@ impl Inquiry {
     /// of regions in doubt, whose other replies may have been swallowed.
     pub(crate) fn repeat(&mut self, sent: Sent, now: Duration) {
         let judgement = self.judge();
-        for missing in judgement.missing.regions {
+        for missing in judgement.missing().regions {
             self.observed.answered.remove(&missing.region);
         }
         if self.attempt.is_interrupted {
             self.observed.answered.clear();
             self.observed.has_local_reply = false;
         }
-        self.observed.whole.extend(judgement.whole);
+        self.observed.whole.extend(judgement.whole_regions());
         self.observed.arrivals = Arrivals::default();
         self.overdue.clear();
         self.attempt = Attempt::new(&self.asker, sent, now);
@@ -198,12 +198,12 @@ impl Inquiry {
         let mut judgement = self.judge();
         self.has_judged = true;
         if let Some(known) = &self.known {
-            known.complete(&mut judgement);
+            judgement.compare_with(known);
         }
         if self.attempt.is_interrupted {
-            judgement.missing.sources.push(INTERRUPTED.to_owned());
-        } else if !self.attempt.is_final(as_of) && !judgement.has_mute_gateway {
-            judgement.missing.add_unknown("the gateways have stopped answering");
+            judgement.add_interruption();
+        } else if !self.attempt.is_final(as_of) && !judgement.has_mute_gateway() {
+            judgement.add_unknown("the gateways have stopped answering");
         }
         Finding::Judged(Box::new(judgement))
     }
@@ -229,9 +229,10 @@ impl Inquiry {
             return Step::End;
         }
         let awaits_replies = attempt.awaits_replies(judgement, &self.observed.arrivals, now);
-        let awaited = if awaits_replies { &judgement.awaited } else { &BTreeSet::new() };
-        known.fetch_names(judgement, awaited, attempt.patience(), now);
-        let awaits_tally = known.awaits_tally(judgement) && now < attempt.end() + TALLY_WAIT;
+        let awaited = if awaits_replies { judgement.awaited_regions() } else { BTreeSet::new() };
+        let statements = judgement.statements();
+        known.fetch_names(&statements, &awaited, attempt.patience(), now);
+        let awaits_tally = known.awaits_tally(&statements) && now < attempt.end() + TALLY_WAIT;
         let poll = awaits_tally.then(|| attempt.next_poll(attempt.end()));
         match known.next_question().into_iter().chain(poll).min() {
             Some(due) if due <= now => Step::Ask,
@@ -256,7 +257,7 @@ impl Inquiry {
             && final_question.is_none_or(|asked| now < *asked + DOUBT_WAIT);
         let awaits_replies = attempt.awaits_replies(judgement, &self.observed.arrivals, now);
         if now >= end + NOTICE_AFTER {
-            self.overdue.clone_from(&judgement.awaited);
+            self.overdue = judgement.awaited_regions();
         }
         if now >= end && !may_improve && !awaits_response && !awaits_replies {
             return Step::End;
@@ -286,9 +287,9 @@ impl Inquiry {
             self.has_judged && answers.alive_but_silent_for(sibling) > Some(MUTE_AFTER)
         });
         self.observed.mute_gateway = mute.map(|sibling| sibling.gateway.clone());
-        let judgement = judge(answers, &self.observed, sent.messages);
+        let judgement = Judgement::new(answers, &self.observed, sent.messages);
         if let Some(known) = &mut self.known {
-            known.update(&judgement.statements);
+            known.update(&judgement.statements());
         }
         judgement
     }

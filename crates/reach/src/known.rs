@@ -1,4 +1,5 @@
-//! Compares the replies to a discovery with the nodes that each region knows.
+//! Compares the replies to a discovery with the nodes that each region knows. This is the proof for the
+//! question whether all nodes have answered.
 //!
 //! Every gateway of a region has a copy of its list, and gives a tally of it. The copies are usually
 //! equal. While they differ, a node is known if any of them has it.
@@ -16,7 +17,7 @@ use antiphon_wire::reach::{
 
 use self::fetch::Fetch;
 use self::list::{Answered, List};
-use crate::{Judgement, MissedNodes, MissingRegion, Thoroughness};
+use crate::{MissedNodes, Thoroughness};
 
 /// Limit on the regions, because replies and answers name them without proof. Further ones have no list.
 const REGIONS_MAX: usize = 16_384;
@@ -27,8 +28,11 @@ const OPEN_FETCHES_MAX: usize = 16;
 /// Limit on the names of all regions. Beyond it, there are only numbers.
 const NAMES_MAX: usize = 1_000_000;
 
+/// The statements about all addressed regions, by name.
+pub(crate) type Statements<'a> = BTreeMap<&'a str, &'a Statement>;
+
 /// The gateways' statements about the nodes of one region.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Statement {
     /// True if the replies of its nodes name no region.
     pub(crate) is_local: bool,
@@ -41,6 +45,18 @@ pub(crate) struct Statement {
     /// A gateway beside the client that has answered no question. Its siblings need some seconds to find
     /// that it has died.
     pub(crate) silent_sibling: Option<String>,
+}
+
+/// The result of comparing the replies of one region with its lists.
+#[derive(Debug, Default)]
+pub(crate) struct Comparison {
+    pub(crate) missed: MissedNodes,
+    /// True if the region has shown no list of all its nodes.
+    pub(crate) is_unlisted: bool,
+    /// A gateway that may have died with its broker, whose nodes would then be missing.
+    pub(crate) dead_sibling: Option<String>,
+    /// True if only a ping without the filter can show whether a broker has died.
+    pub(crate) needs_companion: bool,
 }
 
 /// The way to one copy of a list: see [`NamesQuestion`].
@@ -120,11 +136,11 @@ impl KnownNodes {
     }
 
     /// Takes the latest tallies. A region without any keeps those of an earlier ping.
-    pub(crate) fn update(&mut self, statements: &BTreeMap<String, Statement>) {
-        for (name, statement) in statements {
+    pub(crate) fn update(&mut self, statements: &Statements<'_>) {
+        for (&name, statement) in statements {
             let has_room = self.regions.len() < REGIONS_MAX || self.regions.contains_key(name);
             if has_room && !statement.tallies.is_empty() {
-                self.regions.entry(name.clone()).or_default().update(statement);
+                self.regions.entry(name.to_owned()).or_default().update(statement);
             }
         }
     }
@@ -133,14 +149,14 @@ impl KnownNodes {
     /// those whose replies are `awaited`. Gives up fetches that have made no progress within `patience`.
     pub(crate) fn fetch_names(
         &mut self,
-        judgement: &Judgement,
+        statements: &Statements<'_>,
         awaited: &BTreeSet<String>,
         patience: Duration,
         now: Duration,
     ) {
         self.fetches_mut().for_each(|fetch| fetch.expire(now));
         let mut open = self.fetches_mut().filter(|fetch| fetch.due().is_some()).count();
-        for (name, statement) in &judgement.statements {
+        for (&name, statement) in statements {
             let Some(region) = self.regions.get_mut(name) else { continue };
             // Another region gives no names unless one of its nodes has answered.
             let Some(replies) = self.replies.of(name, region) else { continue };
@@ -165,9 +181,9 @@ impl KnownNodes {
     }
 
     /// Returns true if names are wanted of a region whose tally may be on its way.
-    pub(crate) fn awaits_tally(&self, judgement: &Judgement) -> bool {
+    pub(crate) fn awaits_tally(&self, statements: &Statements<'_>) -> bool {
         self.thoroughness != Thoroughness::Numbers
-            && judgement.statements.values().any(|statement| statement.is_tally_late)
+            && statements.values().any(|statement| statement.is_tally_late)
     }
 
     /// Returns the time of the next question for names, or `None` if no names are awaited.
@@ -202,44 +218,34 @@ impl KnownNodes {
         self.regions.iter().filter_map(of_region).max()
     }
 
-    /// Adds the missed nodes to a judgement, and the doubt about a region with a dead gateway.
-    pub(crate) fn complete(&self, judgement: &mut Judgement) {
+    /// Compares the replies of a region with its lists.
+    pub(crate) fn compare(&self, name: &str, statement: &Statement) -> Comparison {
         let without_list = Region::default();
-        for (name, statement) in std::mem::take(&mut judgement.statements) {
-            let region = self.regions.get(&name).unwrap_or(&without_list);
-            let answered = self.replies.answered(&name, region);
-            let is_listed = region.lists.iter().any(List::is_whole);
-            if let Some(sibling) = &statement.lost_sibling {
-                if answered.expected == Expected::Matching {
-                    judgement.needs_companion = true;
-                } else if !is_listed
-                    || region.lists.iter().any(|list| list.may_lack_a_server(&answered))
-                {
-                    judgement.missing.add_region(beside_dead_gateway(&name, sibling));
-                }
-            } else if let Some(sibling) = &statement.silent_sibling
-                && region.lists.iter().any(|list| list.lacks_a_server(&answered))
+        let region = self.regions.get(name).unwrap_or(&without_list);
+        let answered = self.replies.answered(name, region);
+        let missed = if region.lists.is_empty() {
+            MissedNodes { unnamed_disconnected: statement.disconnected, ..MissedNodes::default() }
+        } else {
+            list::missed(&region.lists, &answered)
+        };
+        let is_unlisted = !region.lists.iter().any(List::is_whole);
+        let mut comparison = Comparison { missed, is_unlisted, ..Comparison::default() };
+        if let Some(sibling) = &statement.lost_sibling {
+            if answered.expected == Expected::Matching {
+                comparison.needs_companion = true;
+            } else if is_unlisted
+                || region.lists.iter().any(|list| list.may_lack_a_server(&answered))
             {
-                // It may only be busy, so this takes evidence, and not just the lack of it.
-                judgement.missing.add_region(beside_dead_gateway(&name, sibling));
+                comparison.dead_sibling = Some(sibling.clone());
             }
-            let missed = if region.lists.is_empty() {
-                MissedNodes {
-                    unnamed_disconnected: statement.disconnected,
-                    ..MissedNodes::default()
-                }
-            } else {
-                list::missed(&region.lists, &answered)
-            };
-            if !missed.is_empty() {
-                judgement.missed.insert(name.clone(), missed);
-            }
-            if is_listed {
-                judgement.silent.remove(&name);
-            } else {
-                judgement.unlisted.insert(name);
-            }
+        } else if let Some(sibling) = &statement.silent_sibling
+            && region.lists.iter().any(|list| list.lacks_a_server(&answered))
+        {
+            // A silent sibling may only be busy. So doubt the region only if many nodes of one server
+            // are silent too.
+            comparison.dead_sibling = Some(sibling.clone());
         }
+        comparison
     }
 
     fn lists_mut(&mut self) -> impl Iterator<Item = &mut List> {
@@ -305,12 +311,4 @@ impl Replies {
             latest_here: replies.map(|replies| replies.latest).unwrap_or_default(),
         }
     }
-}
-
-fn beside_dead_gateway(region: &str, gateway: &str) -> MissingRegion {
-    let reason = format!(
-        "its gateway {gateway} has died, perhaps with a broker whose nodes have not reconnected yet; \
-         try again in a few minutes"
-    );
-    MissingRegion::in_doubt(region, &reason)
 }

@@ -80,11 +80,6 @@ impl Missing {
         self.sources.append(&mut other.sources);
     }
 
-    /// Adds a region, unless it is listed already.
-    pub(crate) fn add_region(&mut self, region: MissingRegion) {
-        self.add(Self { regions: vec![region], ..Self::default() });
-    }
-
     /// Adds the reason why it is not known which regions are missing.
     pub fn add_unknown(&mut self, why: &str) {
         self.sources.push(format!("cannot find out whether regions are missing: {why}"));

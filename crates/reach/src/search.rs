@@ -196,7 +196,7 @@ impl Search {
                 let found = self.senders.iter().chain(&self.earlier).map(|(node, _)| node.as_str());
                 companion.complete(judgement, &found.collect());
             } else {
-                lacks_companion = self.wants_companion || judgement.needs_companion;
+                lacks_companion = self.wants_companion || judgement.needs_companion();
             }
             may_help |= judgement.is_worth_repeating();
         }

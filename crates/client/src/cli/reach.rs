@@ -75,15 +75,15 @@ impl Reach {
         if matches!(finding, Finding::Unneeded) {
             return reach;
         }
-        let mut judgement = judgement_of(finding, purpose, answered, client).await;
+        let judgement = judgement_of(finding, purpose, answered, client).await;
         // Gateways report no region if they only observe the collective, or do not export it.
-        let lacks_own_region = judgement.local_regions.is_empty()
+        let lacks_own_region = judgement.local_regions().is_empty()
             && answered.iter().any(|node| client.region(node).is_none());
-        reach.shortfall.is_unchecked = judgement.open_regions.is_empty() || lacks_own_region;
+        reach.shortfall.is_unchecked = judgement.open_regions().is_empty() || lacks_own_region;
         reach.shortfall.missed = Missed::of(&judgement);
         reach.coverage = coverage::of(&judgement, &reach.shortfall.missed);
-        reach.unmeant = std::mem::take(&mut judgement.unmatched);
-        reach.excluded = Some(std::mem::take(&mut judgement.excluded_regions));
+        reach.unmeant = judgement.unmatched().clone();
+        reach.excluded = Some(judgement.excluded_regions());
         reach.add(judgement, client, console);
         reach
     }
@@ -127,7 +127,7 @@ impl Reach {
             // Nodes may have acted, so the command must still print their replies.
             Err(error) => {
                 let mut judgement = Judgement::default();
-                judgement.missing.add_unknown(&one_line(&error));
+                judgement.add_unknown(&one_line(&error));
                 self.add(judgement, client, console);
             }
         }
@@ -135,7 +135,8 @@ impl Reach {
 
     /// Adds a judgement, and prints what is new in it.
     fn add(&mut self, judgement: Judgement, client: &mut Client, console: &mut Console) {
-        let Judgement { missing, notes, known_regions, is_predicted, own_region, .. } = judgement;
+        let known_regions = judgement.known_regions();
+        let own_region = judgement.own_region().map(str::to_owned);
         client.has_asked_gateways = true;
         client.gateway_region = client.gateway_region.take().or(own_region);
         if self.allowed.is_empty() && !known_regions.is_empty() {
@@ -148,12 +149,12 @@ impl Reach {
             }
         }
         self.allowed.clone_from(&client.allow_missing_regions);
-        self.is_predicted = is_predicted;
-        for note in notes.into_iter().filter(|note| client.notes.insert(note.clone())) {
+        self.is_predicted = judgement.is_predicted();
+        for note in judgement.notes().into_iter().filter(|note| client.notes.insert(note.clone())) {
             console.say(&format!("note: {}", clean_line(&note)));
         }
         let before = self.missing.clone();
-        self.missing.add(missing);
+        self.missing.add(judgement.missing());
         self.shortfall.lacks_region = self.missing != Missing::default();
         self.shortfall.regions_to_allow = self.is_partial().then(|| self.option_to_accept());
         let away = self.missing.away.iter().filter(|site| !before.away.contains(site));
@@ -221,11 +222,13 @@ async fn judgement_of(
     let is_answered = matches!(finding, Finding::Judged(_));
     let judgement = match finding {
         Finding::Unneeded => Judgement::default(),
-        Finding::Unanswered(silence) => fallback::predict(silence, purpose, answered, client).await,
+        Finding::Unanswered(silence) => {
+            fallback::predict(silence, purpose, answered, client).await.into()
+        }
         Finding::Judged(judgement) => *judgement,
     };
     // A job may have a read-only home directory, so errors are ignored. `ask_gateways` is meant for it.
-    if judgement.has_mute_gateway {
+    if judgement.has_mute_gateway() {
         client.memory.forget().ok();
     } else if is_answered {
         client.memory.remember().ok();

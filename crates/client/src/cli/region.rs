@@ -32,7 +32,7 @@ pub(super) async fn of_gateways(client: &mut Client) -> Option<String> {
         let no_region = Audience::InRegions(BTreeSet::new());
         let finding = about_last_request(client, Intent::default(), no_region).await;
         if let Ok(Finding::Judged(judgement)) = finding {
-            client.gateway_region = judgement.own_region;
+            client.gateway_region = judgement.own_region().map(str::to_owned);
         }
     }
     // Answers are not signed, and playbooks pass the name to programs.

@@ -46,8 +46,8 @@ pub(crate) async fn about_obstacles(
 ) -> Result<Finding, ExchangeError> {
     let routes = about_routes(client, intent.clone(), collective, &mut drop).await?;
     let blocked = match &routes {
-        Finding::Judged(routes) if routes.has_obstacle => {
-            &routes.known_regions - &routes.open_regions
+        Finding::Judged(routes) if routes.has_obstacle() => {
+            &routes.known_regions() - &routes.open_regions()
         }
         Finding::Judged(_) | Finding::Unanswered(_) | Finding::Unneeded => return Ok(routes),
     };

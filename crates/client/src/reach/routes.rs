@@ -90,7 +90,7 @@ impl<'a> RouteWatch<'a> {
             }
         };
         Ok(match about_routes(client, intent, self.collective, &mut defer).await? {
-            Finding::Judged(routes) if routes.has_obstacle => regions - &routes.open_regions,
+            Finding::Judged(routes) if routes.has_obstacle() => regions - &routes.open_regions(),
             // The gateways of the client's own region have answered before, and are gone.
             Finding::Unanswered(Silence::NoSubscriber) if client.gateway_region.is_some() => {
                 regions.clone()

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::answers::Answers;
 use crate::arrivals::Arrivals;
-use crate::judge::{Judgement, Remedy};
-use crate::{Asker, Gateways, Sent, Silence};
+use crate::doubt::Remedy;
+use crate::{Asker, Gateways, Judgement, Sent, Silence};
 
 /// The pause before the first question. Each further one is twice as long, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -93,9 +93,7 @@ impl Attempt {
     /// Listens longer after a late receipt or link. The replies of that region follow, and without them
     /// its nodes would seem not to match. They get as long again, because TCP may have to repeat them.
     pub(super) fn follow_delays(&mut self, judgement: &Judgement, now: Duration) {
-        let is_late = [Remedy::AwaitReceipt, Remedy::AwaitLink]
-            .iter()
-            .any(|remedy| judgement.remedies.contains(remedy));
+        let is_late = judgement.has_remedy(&[Remedy::AwaitReceipt, Remedy::AwaitLink]);
         let is_listening = self.listen_until > self.began;
         // A link that is late again and again must not keep the client listening for ever.
         if self.is_late && !is_late && is_listening && self.extended_until < self.receipt_deadline()
@@ -111,7 +109,7 @@ impl Attempt {
         if self.silence.is_some() {
             return false;
         }
-        let lacks_trace = judgement.remedies.contains(&Remedy::Repeat);
+        let lacks_trace = judgement.has_remedy(&[Remedy::Repeat]);
         let lacks_sibling = answers.carried() < sent.messages
             && answers.silent_siblings().any(|sibling| sibling.heard_ms.is_some());
         let is_late = self.is_late || (lacks_trace && answers.has_silent_carrier());
@@ -127,8 +125,9 @@ impl Attempt {
         arrivals: &Arrivals,
         now: Duration,
     ) -> bool {
-        let progress = arrivals.latest(&judgement.awaited).unwrap_or_default().max(self.end());
-        !judgement.awaited.is_empty()
+        let awaited = judgement.awaited_regions();
+        let progress = arrivals.latest(&awaited).unwrap_or_default().max(self.end());
+        !awaited.is_empty()
             && self.silence.is_none()
             && now < (progress + self.patience()).min(self.end() + OVERTIME_MAX)
     }

@@ -1,67 +1,76 @@
-//! The verdict on the replies of a region that has got the request.
+//! The second question: did all answers of the region return to the client?
+//!
+//! The proof is the count of the replies that its gateways have taken. There is none for an action, or
+//! beside a gateway that may not answer clients. The health of the return paths then counts instead.
 
-use antiphon_wire::reach::{Count, RegionReport};
+use antiphon_wire::reach::{Count, Delivery, ObstacleKind, RegionReport};
 
-use super::reasons::describe;
-use super::{Judge, Remedy, Verdict};
-use crate::answers::Region;
-use crate::arrivals::Comparison;
+use super::Evidence;
+use crate::doubt::{Cause, Doubt, Remedy};
 
-impl Judge<'_> {
-    /// Returns true if the client has all replies that a region's gateways have counted.
-    pub(super) fn is_whole(&self, Region { name, report, .. }: &Region<'_>) -> bool {
-        matches!(&report.count, Some(Count::Taken(shares))
-            if self.observed.arrivals.compare(name, shares) == Comparison::Whole)
-    }
-
-    /// Returns a verdict if replies may have been lost on their way to the client.
-    pub(super) fn lost_replies(&self, region: &Region<'_>) -> Option<Verdict> {
-        let report = &region.report;
-        let Some(count) = &report.count else { return self.guess_lost_replies(region) };
-        // A fault of the broker keeps replies from the gateways, and so from their count.
-        if let Some(doubt) = &report.doubt {
-            return Some(Verdict::InDoubt(doubt.clone(), Remedy::None));
-        }
-        match count {
-            Count::Elsewhere if self.observed.mute_gateway.is_some() => {
-                self.guess_lost_replies(region)
-            }
-            Count::Elsewhere => {
-                let reason =
-                    "the gateway that took the discovery has not reported the number of answers";
-                Some(Verdict::InDoubt(reason.to_owned(), Remedy::Repeat))
-            }
-            Count::Awaited(gateway) => Some(without_count(gateway.as_deref(), report)),
-            Count::Failed(reason) => Some(Verdict::InDoubt(reason.clone(), Remedy::Repeat)),
-            Count::Taken(shares) => {
-                with_count(self.observed.arrivals.compare(region.name, shares), report)
-            }
-        }
-    }
+/// Returns true if the client has all replies that the region's gateways have counted.
+pub(crate) fn are_proven(Evidence { region, observed, .. }: &Evidence<'_>) -> bool {
+    matches!(&region.report.count, Some(Count::Taken(shares))
+        if observed.arrivals.mismatch(region.name, shares).is_none())
 }
 
-fn without_count(gateway: Option<&str>, report: &RegionReport) -> Verdict {
-    let reason = match (&report.obstacle, gateway) {
-        (Some(obstacle), _) => describe(obstacle),
-        (None, Some(gateway)) => {
-            format!("its gateway {gateway} has not reported the number of answers")
+/// Returns the doubts about the replies of a region that has got the request.
+pub(super) fn doubts(evidence: &Evidence<'_>) -> Vec<Doubt> {
+    let report = &evidence.region.report;
+    let mut doubts = Vec::from_iter(broker_fault(report));
+    let has_mute_gateway = evidence.observed.mute_gateway.is_some();
+    match report.count.as_ref().filter(|count| !(has_mute_gateway && **count == Count::Elsewhere)) {
+        Some(count) => doubts.extend(against_count(evidence, count)),
+        None => doubts.extend(overdue_gateway(report).into_iter().chain(silent_carrier(evidence))),
+    }
+    doubts.extend(lost_after_receipt(evidence));
+    doubts
+}
+
+/// Returns a doubt that holds even if the count matches: a fault of the broker keeps replies from the
+/// gateways, and so from their count.
+pub(super) fn broker_fault(report: &RegionReport) -> Option<Doubt> {
+    Some(Doubt::Unproven(Cause::Reported(report.doubt.clone()?), Remedy::None))
+}
+
+fn against_count(Evidence { region, observed, .. }: &Evidence<'_>, count: &Count) -> Option<Doubt> {
+    let (cause, remedy) = match count {
+        Count::Elsewhere => (Cause::CountElsewhere, Remedy::Repeat),
+        Count::Failed(reason) => (Cause::Reported(reason.clone()), Remedy::Repeat),
+        Count::Awaited(gateway) => {
+            let obstacle = region.report.obstacle.clone().map(Cause::Obstacle);
+            (obstacle.unwrap_or_else(|| Cause::NoCount(gateway.clone())), Remedy::AwaitReplies)
         }
-        (None, None) => "its gateways have not reported the number of answers".to_owned(),
+        Count::Taken(shares) => {
+            let mismatch = observed.arrivals.mismatch(region.name, shares)?;
+            // A gateway's replies keep their order. Once later ones have arrived, a counted one cannot.
+            let is_short = mismatch.arrived < mismatch.counted;
+            let remedy = if is_short { Remedy::AwaitReplies } else { Remedy::Repeat };
+            (Cause::LostReplies(mismatch, region.report.loss.clone()), remedy)
+        }
     };
-    Verdict::InDoubt(reason, Remedy::AwaitReplies)
+    Some(Doubt::Unproven(cause, remedy))
 }
 
-fn with_count(comparison: Comparison, report: &RegionReport) -> Option<Verdict> {
-    let cause = report.loss.as_ref().map_or_else(String::new, |loss| format!(": {loss}"));
-    match comparison {
-        Comparison::Whole => None,
-        Comparison::Short { arrived, counted } => {
-            let reason = format!("only {arrived} of its {counted} answers arrived{cause}");
-            Some(Verdict::InDoubt(reason, Remedy::AwaitReplies))
-        }
-        Comparison::Different { counted } => {
-            let reason = format!("some of its first {counted} answers did not arrive{cause}");
-            Some(Verdict::InDoubt(reason, Remedy::Repeat))
-        }
-    }
+pub(super) fn overdue_gateway(report: &RegionReport) -> Option<Doubt> {
+    let cause = Cause::OverdueGateway(report.overdue_gateway.clone()?);
+    Some(Doubt::Unproven(cause, Remedy::AwaitLink))
+}
+
+/// Returns a doubt if the gateway that took the request has stopped answering. Replies return to that
+/// gateway, so only the first may have arrived.
+fn silent_carrier(Evidence { region, answers, .. }: &Evidence<'_>) -> Option<Doubt> {
+    (region.report.delivery == Some(Delivery::InDoubt) && answers.has_silent_carrier())
+        .then_some(Doubt::Unproven(Cause::SilentCarrier, Remedy::Repeat))
+}
+
+/// Returns a doubt if the region was lost between its receipt and its first answer.
+fn lost_after_receipt(evidence: &Evidence<'_>) -> Option<Doubt> {
+    let obstacle = evidence.region.report.obstacle.as_ref()?;
+    let is_suspect = obstacle.kind == ObstacleKind::Suspect;
+    // A halt is an obstacle too, but stops no answer. It has no date.
+    let stops_answers = is_suspect || obstacle.since.is_some();
+    let remedy = if is_suspect { Remedy::AwaitLink } else { Remedy::Repeat };
+    (stops_answers && !evidence.has_answered() && !are_proven(evidence))
+        .then(|| Doubt::Unproven(Cause::Obstacle(obstacle.clone()), remedy))
 }

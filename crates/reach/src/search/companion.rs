@@ -55,27 +55,20 @@ impl Companion {
     /// Adds the result to that of the filtered ping, which the `found` nodes have answered.
     pub(super) fn complete(&mut self, filtered: &mut Judgement, found: &BTreeSet<&str>) {
         let Finding::Judged(own) = self.inquiry.finish() else {
-            return filtered.missing.add_unknown("the gateways have stopped answering");
+            return filtered.add_unknown("the gateways have stopped answering");
         };
-        filtered.unmatched = self.unmatched(filtered, found);
-        filtered.missing.add(own.missing);
-        filtered.remedies.extend(own.remedies);
-        filtered.silent = own.silent;
-        filtered.unlisted = own.unlisted;
-        filtered.missed = own.missed;
-        filtered.missed.retain(|_, missed| {
-            missed.named.retain(|node, _| !found.contains(node.as_str()));
-            !missed.is_empty()
-        });
+        filtered.set_unmatched(self.unmatched(filtered, found));
+        filtered.add_companion(*own, found);
     }
 
     fn unmatched(&self, filtered: &Judgement, found: &BTreeSet<&str>) -> BTreeSet<String> {
-        let missing = &filtered.missing;
+        let missing = filtered.missing();
+        let local = filtered.local_regions();
         let lacking: BTreeSet<_> =
             missing.regions.iter().chain(&missing.away).map(|lost| &lost.region).collect();
         let has_all_replies = |region: &Option<String>| match region {
             Some(region) => !lacking.contains(region),
-            None => !filtered.local_regions.iter().any(|region| lacking.contains(region)),
+            None => !local.iter().any(|region| lacking.contains(region)),
         };
         let unmatched = self.alive.iter().filter(|(node, region)| {
             missing.sources.is_empty() && has_all_replies(region) && !found.contains(node.as_str())

@@ -2,11 +2,12 @@
 //!
 //! Their nodes either lack the agent, or are cut off. One reply from a region decides that.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antiphon_wire::Filter;
+use antiphon_wire::{Cluster, Filter};
 
-use crate::{INTERRUPTED, Judgement, MissingRegion, NO_NODE_ANSWERED, Origin, Ping, Step};
+use crate::{Judgement, Origin, Ping, Step};
 
 /// The most pings. The first may be lost, for example in a gateway that restarts.
 const PINGS_MAX: usize = 2;
@@ -14,8 +15,10 @@ const PINGS_MAX: usize = 2;
 /// The state of these pings.
 #[derive(Debug)]
 pub(super) struct Recheck {
-    /// The result of the search. Regions leave its `silent` ones as they answer.
     judgement: Box<Judgement>,
+    /// The regions that have not answered these pings either, each with a name for a ping to it alone.
+    silent: BTreeMap<String, Option<Cluster>>,
+    local_regions: BTreeSet<String>,
     pings: usize,
     end: Duration,
     /// True if the client may have lost replies to the current ping.
@@ -24,17 +27,25 @@ pub(super) struct Recheck {
 
 impl Recheck {
     pub(super) fn new(judgement: Box<Judgement>) -> Self {
-        Self { judgement, pings: 0, end: Duration::ZERO, is_interrupted: false }
+        let silent = judgement.silent_regions();
+        let local_regions = judgement.local_regions();
+        Self {
+            judgement,
+            silent,
+            local_regions,
+            pings: 0,
+            end: Duration::ZERO,
+            is_interrupted: false,
+        }
     }
 
     /// Returns the next ping, if one is needed. The first goes only to the silent regions, if all have
     /// names for that. The last is a plain broadcast, because a broker may deny federated requests.
     pub(super) fn next_ping(&self) -> Option<Ping> {
-        let silent = &self.judgement.silent;
-        if silent.is_empty() || self.pings == PINGS_MAX {
+        if self.silent.is_empty() || self.pings == PINGS_MAX {
             return None;
         }
-        let names: Option<Vec<_>> = silent.values().cloned().collect();
+        let names: Option<Vec<_>> = self.silent.values().cloned().collect();
         let federations = names.filter(|_| self.pings == 0).unwrap_or_default();
         Some(Ping::Check { filter: Filter::default(), federations })
     }
@@ -56,15 +67,14 @@ impl Recheck {
     }
 
     pub(super) fn on_reply(&mut self, origin: Option<&Origin>) {
-        let Judgement { silent, local_regions, .. } = &mut *self.judgement;
         match origin {
-            Some(origin) => drop(silent.remove(&origin.region)),
-            None => silent.retain(|region, _| !local_regions.contains(region)),
+            Some(origin) => drop(self.silent.remove(&origin.region)),
+            None => self.silent.retain(|region, _| !self.local_regions.contains(region)),
         }
     }
 
     pub(super) fn step(&self, now: Duration) -> Step {
-        if self.judgement.silent.is_empty() || self.end <= now {
+        if self.silent.is_empty() || self.end <= now {
             Step::End
         } else {
             Step::WaitUntil(self.end)
@@ -73,12 +83,10 @@ impl Recheck {
 
     /// Returns the result of the search, in which the regions that have stayed silent are missing.
     pub(super) fn finish(mut self) -> Box<Judgement> {
-        if self.is_interrupted && !self.judgement.silent.is_empty() {
-            self.judgement.missing.sources.push(INTERRUPTED.to_owned());
-            return self.judgement;
-        }
-        for region in std::mem::take(&mut self.judgement.silent).into_keys() {
-            self.judgement.missing.add_region(MissingRegion::new(&region, NO_NODE_ANSWERED));
+        if self.is_interrupted && !self.silent.is_empty() {
+            self.judgement.add_interruption();
+        } else {
+            self.silent.into_keys().for_each(|region| self.judgement.add_silence(region));
         }
         self.judgement
     }

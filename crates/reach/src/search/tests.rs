@@ -73,7 +73,7 @@ fn run(pings: &[Ping]) -> Ended {
         match search.finish() {
             Outcome::Repeat => search.on_sent(sent(ended.at), ended.at),
             Outcome::Done(Finding::Judged(judgement)) => {
-                return Ended { missing: judgement.missing, ..ended };
+                return Ended { missing: judgement.missing(), ..ended };
             }
             Outcome::Done(other) => panic!("{other:?}"),
         }
@@ -244,6 +244,6 @@ fn sibling_that_lived_only_between_two_questions_excuses_no_receipt() {
 
         let Finding::Judged(judgement) = judge_at(1900) else { panic!() };
 
-        assert_eq!(judgement.missing.regions.is_empty(), is_mute);
+        assert_eq!(judgement.missing().regions.is_empty(), is_mute);
     }
 }

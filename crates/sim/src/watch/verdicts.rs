@@ -70,13 +70,13 @@ pub(crate) struct Verdicts {
 impl FinishedSearch {
     /// Returns true if the command ends with exit code 0.
     pub fn is_success(&self) -> bool {
-        let Missing { regions, sources, .. } = &self.judgement.missing;
+        let Missing { regions, sources, .. } = &self.judgement.missing();
         regions.is_empty() && sources.is_empty()
     }
 
     /// Returns true if the client reports a region as missing or away.
     pub fn names(&self, region: &str) -> bool {
-        let Missing { regions, away, .. } = &self.judgement.missing;
+        let Missing { regions, away, .. } = &self.judgement.missing();
         regions.iter().chain(away).any(|missing| missing.region == region)
     }
 
@@ -108,7 +108,7 @@ impl Watch {
         let mut found = Vec::new();
         for search in self.searches().iter().filter(|search| period.contains(&search.period.start))
         {
-            for missing in &search.judgement.missing.regions {
+            for missing in &search.judgement.missing().regions {
                 if self.false_drops.has_misled(search, missing) {
                     let what = format!(
                         "{} gives a false alarm: {}",
@@ -229,7 +229,7 @@ impl World {
                 && !watch.is_malicious(region)
                 && !watch.has_malicious_hub(region)
         };
-        let Missing { regions, away, sources } = &search.judgement.missing;
+        let Missing { regions, away, sources } = &search.judgement.missing();
         let mut named = regions
             .iter()
             .chain(away)

@@ -246,7 +246,7 @@ impl World {
         match finding {
             Finding::Judged(judged) => judgement = *judged,
             // These clients have had answers of gateways before.
-            Finding::Unanswered(_) => judgement.missing.add_unknown("no gateway answers"),
+            Finding::Unanswered(_) => judgement.add_unknown("no gateway answers"),
             Finding::Unneeded => {}
         }
         let period = began..self.now;

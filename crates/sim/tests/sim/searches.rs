@@ -45,7 +45,7 @@ fn metered_site_is_missing_without_away_or_if_all_sites_are_silent() {
 fn metered_site_that_one_gateway_of_the_hub_hears_is_not_away() {
     let world = after("black_hole = ['hub-1', 'shop-b']", ", away = '3d'");
     for search in world.watch().searches() {
-        assert!(search.judgement.missing.away.is_empty(), "{search:?}");
+        assert!(search.judgement.missing().away.is_empty(), "{search:?}");
     }
 }
 

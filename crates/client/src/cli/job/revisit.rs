@@ -84,7 +84,8 @@ impl Revisit {
 fn may_fix_region(scope: &Scope, obstacles: &Finding) -> bool {
     let Scope::Regions(open) = scope else { return true };
     let Finding::Judged(judgement) = obstacles else { return !open.is_empty() };
-    let blocked = judgement.missing.regions.iter().chain(&judgement.missing.away);
+    let missing = judgement.missing();
+    let blocked = missing.regions.iter().chain(&missing.away);
     let blocked: BTreeSet<_> = blocked.map(|missing| &missing.region).collect();
     open.keys().any(|region| !blocked.contains(region))
 }

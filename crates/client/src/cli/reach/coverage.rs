@@ -9,15 +9,15 @@ use crate::reach::Judgement;
 
 /// Returns the part of the fleet that a broadcast has seen.
 pub(super) fn of(judgement: &Judgement, missed: &Missed) -> Coverage {
-    let Missing { regions: lost, away, sources } = &judgement.missing;
+    let Missing { regions: lost, away, sources } = &judgement.missing();
     if !sources.is_empty() {
         return Coverage::Unknown;
     }
     // Without a gateway's answer, there are at most the routes from an admin API.
-    let is_guess = judgement.is_predicted && judgement.open_regions.is_empty();
-    let reached = if is_guess { &judgement.known_regions } else { &judgement.open_regions };
-    let searched = reached.iter().chain(&judgement.excluded_regions);
-    let mut gaps: BTreeMap<_, _> = searched.map(|region| (region.clone(), None)).collect();
+    let is_guess = judgement.is_predicted() && judgement.open_regions().is_empty();
+    let reached = if is_guess { judgement.known_regions() } else { judgement.open_regions() };
+    let searched = reached.into_iter().chain(judgement.excluded_regions());
+    let mut gaps: BTreeMap<_, _> = searched.map(|region| (region, None)).collect();
     for (region, nodes) in &missed.nodes {
         // The replies of a region with a partial list always differ from it.
         let may_lack_some = nodes.uncertain && !missed.unlisted_regions.contains(region);
@@ -26,5 +26,5 @@ pub(super) fn of(judgement: &Judgement, missed: &Missed) -> Coverage {
         }
     }
     gaps.extend(lost.iter().chain(away).map(|lost| (lost.region.clone(), Some(Gap::Unreached))));
-    Coverage::Regions { gaps, local: judgement.local_regions.clone(), is_guess }
+    Coverage::Regions { gaps, local: judgement.local_regions(), is_guess }
 }

@@ -61,7 +61,7 @@ async fn excluded_regions(
 ) -> Result<BTreeSet<String>, ExchangeError> {
     let intent = purpose.intent(client);
     Ok(match about_routes(client, intent, purpose.collective, &mut drop).await? {
-        Finding::Judged(routes) => routes.excluded_regions,
+        Finding::Judged(routes) => routes.excluded_regions(),
         Finding::Unanswered(_) | Finding::Unneeded => BTreeSet::new(),
     })
 }

@@ -1,14 +1,14 @@
 //! The verdict of a command if no gateway answers on the broker. There may be none, all may be dead,
 //! or they may be too old to answer. A gateway's admin API can then predict from its routes.
 
-use antiphon_reach::INTERRUPTED;
+use antiphon_reach::{INTERRUPTED, Prediction};
 use antiphon_wire::reach::{REPLY_PREFIX, SUBJECT};
 
 use super::Purpose;
 use crate::client::Client;
 use crate::config::AskGateways;
 use crate::fabric::{Fabric, ReachQuery};
-use crate::reach::{Judgement, Silence};
+use crate::reach::Silence;
 
 /// Returns what is known without evidence. `answered` contains the nodes that answered the request.
 pub(super) async fn predict(
@@ -16,16 +16,16 @@ pub(super) async fn predict(
     purpose: Purpose<'_>,
     answered: &[&str],
     client: &Client,
-) -> Judgement {
-    let mut judgement = Judgement::predicted();
+) -> Prediction {
+    let mut prediction = Prediction::default();
     // The admin API does not know the names that a federated client uses.
     let fabric = client.fabric.as_deref().filter(|_| client.config.federations.is_empty());
     if let Some(fabric) = fabric {
-        ask_admin(fabric, purpose, client, &mut judgement).await;
+        ask_admin(fabric, purpose, client, &mut prediction).await;
     }
     let has_answered =
         |region: &str| answered.iter().any(|node| client.region(node) == Some(region));
-    for list in [&mut judgement.missing.regions, &mut judgement.missing.away] {
+    for list in [&mut prediction.missing.regions, &mut prediction.missing.away] {
         list.retain(|lost| !(lost.is_in_doubt && has_answered(&lost.region)));
     }
     let by_admin = fabric.and_then(Fabric::answers_clients);
@@ -33,12 +33,12 @@ pub(super) async fn predict(
     // A gateway that delivers replies, but has not subscribed to questions, is alive and cannot answer.
     let answers_clients =
         if has_far_reply && silence == Silence::NoSubscriber { Some(false) } else { by_admin };
-    judgement.has_mute_gateway = answers_clients == Some(false);
+    prediction.has_mute_gateway = answers_clients == Some(false);
     let cause = match silence {
-        Silence::TurnedOff => return judgement,
+        Silence::TurnedOff => return prediction,
         Silence::Interrupted => {
-            judgement.missing.sources.push(INTERRUPTED.to_owned());
-            return judgement;
+            prediction.missing.sources.push(INTERRUPTED.to_owned());
+            return prediction;
         }
         Silence::Denied => format!("the broker denies {SUBJECT} or {REPLY_PREFIX}>"),
         Silence::NoSubscriber | Silence::GatewayHangs | Silence::TimedOut => {
@@ -46,29 +46,29 @@ pub(super) async fn predict(
         }
     };
     if let Some(why) = why_unexpected(silence, answers_clients, client) {
-        judgement.missing.add_unknown(&format!("{cause}, {why}"));
-        return judgement;
+        prediction.missing.add_unknown(&format!("{cause}, {why}"));
+        return prediction;
     }
     // Plain Choria has no regions, so its users get no note.
-    let is_unchecked = has_far_reply && judgement.known_regions.is_empty();
+    let is_unchecked = has_far_reply && prediction.known_regions.is_empty();
     if silence != Silence::NoSubscriber || by_admin.is_some() || is_unchecked {
-        let effect = if judgement.known_regions.is_empty() {
+        let effect = if prediction.known_regions.is_empty() {
             "missing regions go unnoticed"
         } else {
             "routes count instead of receipts"
         };
-        judgement
+        prediction
             .notes
             .push(format!("{cause}, so {effect}: see docs/reference/missing-regions.md"));
     }
-    judgement
+    prediction
 }
 
 async fn ask_admin(
     fabric: &dyn Fabric,
     purpose: Purpose<'_>,
     client: &Client,
-    judgement: &mut Judgement,
+    prediction: &mut Prediction,
 ) {
     let intent = purpose.intent(client);
     let query = ReachQuery {
@@ -83,7 +83,7 @@ async fn ask_admin(
         answer = fabric.unreached(query) => answer,
         () = client.stop.cancelled() => return,
     };
-    let missing = &mut judgement.missing;
+    let missing = &mut prediction.missing;
     match answer {
         Ok(regions) => {
             (missing.away, missing.regions) =
@@ -91,7 +91,7 @@ async fn ask_admin(
         }
         Err(why) => missing.add_unknown(&why),
     }
-    judgement.known_regions.extend(fabric.regions().into_iter().flatten());
+    prediction.known_regions.extend(fabric.regions().into_iter().flatten());
 }
 
 /// Returns the reason why a gateway should have answered, if there is one.

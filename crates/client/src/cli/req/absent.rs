@@ -42,13 +42,13 @@ pub(super) async fn take(
         Finding::Judged(routes) => Some(routes),
         Finding::Unanswered(_) | Finding::Unneeded => None,
     };
-    let is_at_risk = |routes: &Judgement| routes.has_obstacle || job.kind() == Kind::Continued;
+    let is_at_risk = |routes: &Judgement| routes.has_obstacle() || job.kind() == Kind::Continued;
     let spares_absent =
         job.is_named() || (found.is_listed && routes.as_deref().is_some_and(is_at_risk));
     // Batches can only be held back for nodes whose answers have shown their regions.
-    let has_far_region = |routes: &Judgement| routes.open_regions != routes.local_regions;
+    let has_far_region = |routes: &Judgement| routes.open_regions() != routes.local_regions();
     let needs_regions = routes.as_deref().is_some_and(|routes| {
-        (has_batches && has_far_region(routes)) || !routes.excluded_regions.is_empty()
+        (has_batches && has_far_region(routes)) || !routes.excluded_regions().is_empty()
     });
     if !spares_absent && !needs_regions {
         return Ok(Vec::new());
@@ -56,7 +56,7 @@ pub(super) async fn take(
     // A signing service may refuse the ping, and still allow the action.
     let pinged = answering(found.nodes.clone(), purpose.collective, client, console).await;
     let Ok((mut present, absent)) = pinged else { return Ok(Vec::new()) };
-    found.reach.excluded = routes.as_ref().map(|routes| routes.excluded_regions.clone());
+    found.reach.excluded = routes.as_ref().map(|routes| routes.excluded_regions());
     found.reach.leave_out_excluded(&mut present, purpose, client, console).await?;
     found.nodes.retain(|node| !found.reach.unmeant.contains(node.as_str()));
     if absent.is_empty() || !spares_absent {
@@ -88,9 +88,9 @@ async fn has_ping_arrived(
     client: &mut Client,
 ) -> Result<bool, CommandError> {
     let intent = Purpose { action: Some(("rpcutil", "ping")), ..purpose }.intent(client);
-    let audience = Audience::InRegions(routes.open_regions.clone());
+    let audience = Audience::InRegions(routes.open_regions());
     let Finding::Judged(ping) = about_last_request(client, intent, audience).await? else {
         return Ok(false);
     };
-    Ok(ping.missing.regions.is_empty() && ping.open_regions.is_superset(&routes.open_regions))
+    Ok(ping.missing().regions.is_empty() && ping.open_regions().is_superset(&routes.open_regions()))
 }

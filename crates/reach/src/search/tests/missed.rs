@@ -56,12 +56,12 @@ struct Run {
 
 impl Run {
     fn named(&self) -> Vec<(&str, Absence)> {
-        let named = self.judgement.missed.values().flat_map(|missed| &missed.named);
+        let named = self.judgement.missed().into_values().flat_map(|missed| &missed.named);
         named.map(|(name, absence)| (name.as_str(), *absence)).collect()
     }
 
     fn is_partial(&self) -> bool {
-        self.judgement.missing != Missing::default()
+        self.judgement.missing() != Missing::default()
     }
 }
 
@@ -220,7 +220,7 @@ const EACH_ABSENCE: [(&str, Absence); 3] =
 #[test]
 fn whole_region_costs_no_time_and_no_names() {
     let run = region([up("a"), up("b")]).ping_all();
-    assert!(run.judgement.missed.is_empty() && run.judgement.unlisted.is_empty());
+    assert!(run.judgement.missed().is_empty() && run.judgement.unlisted().is_empty());
     assert_eq!((run.at, run.questions_for_names), (TIMEOUT, 0));
 }
 
@@ -241,7 +241,7 @@ fn filtered_search_names_a_crashed_node_only_if_it_is_strict() {
 
     assert_eq!((strict.named(), strict.at), (EACH_ABSENCE.to_vec(), TIMEOUT));
     assert_eq!(strict.found, ["a".to_owned()].into());
-    assert_eq!(strict.judgement.unmatched, ["e".to_owned()].into());
+    assert_eq!(*strict.judgement.unmatched(), ["e".to_owned()].into());
 }
 
 #[test]
@@ -257,7 +257,7 @@ fn new_node_does_not_hide_a_missed_one() {
     let region = region([Node { listed: None, ..up("a") }, down("b", Absence::Silent)]);
     assert_eq!(region.ping_all().named(), [("b", Absence::Silent)]);
     assert!(
-        Region { refuses_names: true, ..region }.ping_all().judgement.missed["us"].is_uncertain
+        Region { refuses_names: true, ..region }.ping_all().judgement.missed()["us"].is_uncertain
     );
 }
 
@@ -269,7 +269,7 @@ fn names_that_are_refused_or_never_arrive_leave_numbers() {
     let mute = Region { ignored_questions: usize::MAX, ..with_each_absence() };
     for region in [refusing, mute] {
         let run = region.ping_all();
-        assert_eq!((&run.judgement.missed["us"], run.is_partial()), (&numbers, false));
+        assert_eq!((run.judgement.missed()["us"], run.is_partial()), (&numbers, false));
     }
     assert_eq!(
         Region { ignored_questions: 1, ..with_each_absence() }.ping_all().named(),
@@ -285,7 +285,7 @@ fn silent_region_is_missing_only_if_it_lists_a_connected_node() {
             (run.is_partial(), run.pings.len(), run.questions_for_names),
             (is_missing, 1, 0)
         );
-        assert!(!run.judgement.missed.is_empty());
+        assert!(!run.judgement.missed().is_empty());
     }
 }
 
@@ -310,11 +310,11 @@ fn region_without_a_list_is_asked_again_without_the_agent() {
     let lacks_agent = region.search(&by_agent(), Thoroughness::Names);
     assert_eq!(lacks_agent.pings, [Ping::Discovery, only_there]);
     assert!(!lacks_agent.is_partial() && lacks_agent.found.is_empty());
-    assert!(lacks_agent.judgement.unlisted.contains("us"));
+    assert!(lacks_agent.judgement.unlisted().contains("us"));
 
     region.nodes.clear();
     let cut_off = region.search(&by_agent(), Thoroughness::Names);
-    assert_eq!(cut_off.judgement.missing.regions[0].reason, NO_NODE_ANSWERED);
+    assert_eq!(cut_off.judgement.missing().regions[0].reason, NO_NODE_ANSWERED);
 
     region.report.nodes = Nodes::Unknown;
     assert_eq!(region.search(&by_agent(), Thoroughness::Names).pings, [Ping::Discovery]);

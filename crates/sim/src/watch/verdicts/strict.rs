@@ -1,7 +1,7 @@
 //! The check of `--strict`: exit code 0 means that no known node was missed, whether it is connected or not.
 
 use antiphon_core::RegionId;
-use antiphon_reach::{Judgement, Thoroughness};
+use antiphon_reach::Thoroughness;
 use antiphon_wire::Identity;
 
 use super::{FinishedSearch, RESPONSE_MAX};
@@ -10,13 +10,12 @@ use crate::{watch::SentRequest, world::World};
 impl FinishedSearch {
     /// Returns true if the command has the option `--strict`, and ends with exit code 0.
     pub fn is_strict_success(&self) -> bool {
-        let Judgement { missing, missed, unlisted, open_regions, .. } = &self.judgement;
         self.thoroughness == Thoroughness::Strict
             && self.is_success()
-            && missing.away.is_empty()
-            && missed.is_empty()
-            && unlisted.is_empty()
-            && !open_regions.is_empty()
+            && self.judgement.missing().away.is_empty()
+            && self.judgement.missed().is_empty()
+            && self.judgement.unlisted().is_empty()
+            && !self.judgement.open_regions().is_empty()
     }
 }
 
@@ -55,7 +54,7 @@ impl World {
     ) -> Option<String> {
         let watch = self.watch();
         let is_found = |node: &Identity| search.found.contains(node.as_str());
-        let is_healthy = |name: &String| {
+        let is_healthy = |name: &str| {
             name.parse().is_ok_and(|region| {
                 // A node that has moved away is still known in the region where a reading has shown it.
                 let mut known =
@@ -67,12 +66,13 @@ impl World {
                     && known.all(is_found)
             })
         };
-        let Judgement { missed, unlisted, .. } = &search.judgement;
+        let missed = search.judgement.missed();
         if let Some((region, nodes)) = missed.iter().find(|(region, _)| is_healthy(region)) {
             return Some(format!("it misses nodes in {region}: {nodes:?}"));
         }
         // No list has all nodes of brokers that are joined directly.
         let needs_lists = search.thoroughness == Thoroughness::Strict && watch.native.is_empty();
+        let unlisted = search.judgement.unlisted();
         let region = unlisted.iter().find(|region| needs_lists && is_healthy(region))?;
         Some(format!("it finds no list in {region}"))
     }

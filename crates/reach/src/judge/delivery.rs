@@ -1,0 +1,108 @@
+//! The first question: did the request arrive in the region?
+//!
+//! The proof is the receipt of its broker, or a reply of one of its nodes. A drop or an obstacle explains
+//! why there is none. If the request may have passed a gateway that cannot be asked, a route counts instead.
+
+use antiphon_wire::reach::{Delivery, Obstacle, ObstacleKind};
+
+use super::{Evidence, replies};
+use crate::doubt::{Cause, Doubt, Remedy};
+use crate::{Audience, RequestKind};
+
+/// The time after a region's loss in which the client waits for it, because its gateway may restart.
+const RETURN_SECONDS: u64 = 5;
+
+/// Returns true if the request has to get to the region.
+pub(crate) fn is_needed(evidence: &Evidence<'_>) -> bool {
+    let Evidence { region, observed, .. } = evidence;
+    let is_addressed =
+        region.report.delivery != Some(Delivery::NotNeeded) || lacks_messages(evidence);
+    match &observed.audience {
+        Audience::All | Audience::WithAgent(_) | Audience::Selected => is_addressed,
+        Audience::InRegions(regions) => is_addressed && regions.contains(region.name),
+        // Gateways choose among the regions that they reach, so a lost one may have the service.
+        Audience::Service => is_addressed || region.report.obstacle.is_some(),
+    }
+}
+
+/// Returns true if the request has arrived. A drop wins over a reply, because a request may have several
+/// messages.
+pub(super) fn is_proven(evidence: &Evidence<'_>) -> bool {
+    let report = &evidence.region.report;
+    let is_confirmed = report.delivery == Some(Delivery::Confirmed) && !lacks_messages(evidence);
+    !matches!(report.delivery, Some(Delivery::Dropped(_)))
+        && (evidence.has_answered() || is_confirmed || report.is_local)
+}
+
+/// Returns the doubts about a request whose arrival is not proven.
+pub(super) fn doubts(evidence: &Evidence<'_>) -> Vec<Doubt> {
+    let report = &evidence.region.report;
+    let kind = evidence.observed.kind;
+    let of_obstacle = report.obstacle.as_ref().map(|obstacle| behind_obstacle(evidence, obstacle));
+    let of_receipt = match &report.delivery {
+        Some(Delivery::Pending) if report.is_quiet && kind == RequestKind::Discovery => {
+            Doubt::Away(Cause::QuietLinks)
+        }
+        Some(Delivery::Pending) => Doubt::Unproven(Cause::NoReceipt(kind), Remedy::AwaitReceipt),
+        Some(Delivery::InDoubt) => Doubt::Unproven(Cause::NoReceipt(kind), Remedy::Repeat),
+        Some(Delivery::Refused(reason) | Delivery::Dropped(reason)) => {
+            Doubt::Missing(Cause::Dropped(reason.clone()))
+        }
+        Some(Delivery::Confirmed | Delivery::NotNeeded) | None => {
+            return of_obstacle.map_or_else(|| without_carrier(evidence), |doubt| vec![doubt]);
+        }
+    };
+    of_obstacle.into_iter().chain([of_receipt]).collect()
+}
+
+fn behind_obstacle(evidence: &Evidence<'_>, obstacle: &Obstacle) -> Doubt {
+    let Evidence { region, answers, observed, .. } = evidence;
+    let delivery = &region.report.delivery;
+    let is_dropped = matches!(delivery, Some(Delivery::Dropped(_)));
+    // A drop hides the outcome of the request's other messages, which may be on a stalled line.
+    let may_be_on_its_way = matches!(delivery, Some(Delivery::Pending | Delivery::InDoubt))
+        || (is_dropped && obstacle.since.is_some());
+    let may_run = may_be_on_its_way && observed.kind != RequestKind::Discovery;
+    let cause = if may_run { Cause::Stalled } else { Cause::Obstacle }(obstacle.clone());
+    let may_return = obstacle.kind == ObstacleKind::Suspect
+        || obstacle.since.is_some_and(|since| region.unix.abs_diff(since) <= RETURN_SECONDS);
+    let is_lost = obstacle.kind == ObstacleKind::Blocked && obstacle.since.is_some();
+    if may_return && *delivery == Some(Delivery::Pending) {
+        Doubt::Late(cause)
+    } else if is_lost && answers.are_all_starting() {
+        // A gateway that is starting has not dialled the region yet. A sibling that answers no
+        // questions may have carried the request meanwhile.
+        Doubt::Unproven(cause, Remedy::AwaitLink)
+    } else {
+        Doubt::Missing(cause)
+    }
+}
+
+/// Returns the doubts if no gateway that answers has taken the whole request.
+fn without_carrier(Evidence { region, answers, observed, .. }: &Evidence<'_>) -> Vec<Doubt> {
+    if observed.mute_gateway.is_some() {
+        let about_answers = [replies::broker_fault, replies::overdue_gateway];
+        let doubts = about_answers.iter().filter_map(|doubt| doubt(&region.report));
+        return doubts.chain([Doubt::Predicted]).collect();
+    }
+    let cause = match answers.silent_siblings().next() {
+        Some(sibling) => Cause::SilentSibling(sibling.gateway.clone()),
+        None if observed.has_federation_broker() => return vec![Doubt::Predicted],
+        // Gateways forget the earlier batches of a long job, for example when they restart. The
+        // command names the nodes that have not replied in any case.
+        None if observed.kind == RequestKind::Batches => return Vec::new(),
+        None => Cause::NoRecord,
+    };
+    vec![Doubt::Unproven(cause, Remedy::Repeat)]
+}
+
+/// Returns true if some of the messages for the region are unknown to all gateways that answered.
+fn lacks_messages(Evidence { region, answers, observed, messages }: &Evidence<'_>) -> bool {
+    // The messages of a federated client are for one region each, so their sum shows nothing.
+    let carried = if observed.is_federated {
+        answers.carried_to(region.name)
+    } else {
+        Some(answers.carried())
+    };
+    carried.is_some_and(|carried| carried < *messages)
+}

@@ -1,0 +1,80 @@
+//! The third question: did all nodes of the region answer?
+//!
+//! The proof is the region's list of nodes, which [`crate::known`] compares with the replies when a search
+//! ends. Without a list, hints show only whether a silent region should have answered. Where a filter
+//! leaves that open, a search sends further pings: see `search/companion.rs` and `search/recheck.rs`.
+
+use std::time::Duration;
+
+use antiphon_wire::reach::{Count, Nodes};
+
+use super::Evidence;
+use crate::Audience;
+use crate::doubt::{Cause, Doubt, Remedy};
+use crate::known::Statement;
+
+/// Returns false if the region has no nodes, and none that could have returned since its broker was read.
+/// A new node announces its start, but a known one reconnects without notice.
+pub(crate) fn may_exist(evidence: &Evidence<'_>) -> bool {
+    let Evidence { region, observed, .. } = evidence;
+    region.report.nodes != Nodes::Absent
+        || region.report.disconnected > 0
+        || region.lists_connected_nodes()
+        || evidence.has_answered()
+        || observed.is_strict
+}
+
+/// Returns true if the region is silent in a search for an agent, although it has nodes.
+pub(crate) fn may_only_lack_agent(evidence: &Evidence<'_>) -> bool {
+    evidence.observed.audience.agent().is_some()
+        && evidence.region.nodes() == Nodes::Present
+        && !evidence.has_answered()
+}
+
+/// Returns what the gateways have reported for the comparison with the region's list.
+pub(crate) fn statement(Evidence { region, answers, observed, .. }: &Evidence<'_>) -> Statement {
+    let report = &region.report;
+    let may_have_died = report.is_local && observed.mute_gateway.is_none();
+    let silent_sibling = may_have_died.then(|| answers.silent_siblings().next()).flatten();
+    Statement {
+        is_local: report.is_local,
+        tallies: region.tallies.clone(),
+        is_tally_late: report.doubt.is_some()
+            && region.tallies.is_empty()
+            && matches!(report.count, Some(Count::Awaited(_))),
+        disconnected: report.disconnected,
+        lost_sibling: report.lost_sibling.clone(),
+        silent_sibling: silent_sibling.map(|sibling| sibling.gateway.clone()),
+    }
+}
+
+/// Returns the doubts about a region that has got the request, if all its nodes are silent.
+pub(super) fn doubts(evidence: &Evidence<'_>) -> impl Iterator<Item = Doubt> {
+    let doubts = (!evidence.has_answered()).then(|| [wrong_clock(evidence), silence(evidence)]);
+    doubts.into_iter().flatten().flatten()
+}
+
+/// Returns a doubt if the clocks differ so much that nodes take the request for expired.
+fn wrong_clock(Evidence { region, observed, .. }: &Evidence<'_>) -> Option<Doubt> {
+    let clock = region.report.clock?;
+    let ahead = clock.earliest.saturating_sub(region.unix);
+    let offset = Duration::from_secs(ahead.max(region.unix.saturating_sub(clock.latest)));
+    let cause = if ahead > 0 { Cause::ClockAhead(offset) } else { Cause::ClockBehind(offset) };
+    (offset >= observed.ttl).then_some(Doubt::Unproven(cause, Remedy::None))
+}
+
+/// Returns a doubt if at least one node should have answered.
+fn silence(Evidence { region, observed, .. }: &Evidence<'_>) -> Option<Doubt> {
+    let must_answer = match observed.audience {
+        Audience::All => true,
+        Audience::WithAgent(_) => region.lists_connected_nodes() || region.report.has_agent,
+        Audience::Selected | Audience::InRegions(_) | Audience::Service => false,
+    };
+    match must_answer.then(|| region.nodes())? {
+        Nodes::Absent => None,
+        Nodes::Unknown => Some(Doubt::MayBeEmpty),
+        Nodes::Present if region.report.is_local => Some(Doubt::Missing(Cause::NoNodeAnswered)),
+        // Receipts have a connection of their own, so on a full line they overtake the replies.
+        Nodes::Present => Some(Doubt::Late(Cause::NoNodeAnswered)),
+    }
+}

@@ -1,0 +1,255 @@
+//! The verdict on a request: a table with one row for each region.
+//!
+//! Only this file changes the table. [`crate::judge`] answers the questions for a row, and [`columns`] reads it.
+
+mod columns;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antiphon_text::printable::clean_line;
+use antiphon_wire::Cluster;
+
+use crate::answers::Answers;
+use crate::doubt::{Cause, Doubt, Remedy};
+use crate::judge::{Evidence, Observed, delivery, nodes, replies};
+use crate::known::{Comparison, KnownNodes, Statement};
+use crate::{INTERRUPTED, Missing, MissingRegion};
+
+/// The reason why gateways that are cut off cannot know which regions are missing.
+pub const NO_REGION_REACHED: &str = "the gateways have reached no other region since their start";
+
+/// The verdicts for all regions, if no further evidence arrives.
+#[derive(Debug, Default)]
+pub struct Judgement {
+    rows: BTreeMap<String, Row>,
+    /// The gaps that come from no row: sources, names that stand for no region, and predictions.
+    other_gaps: Missing,
+    /// The remarks that come from no row.
+    other_notes: Vec<String>,
+    own_region: Option<String>,
+    unmatched: BTreeSet<String>,
+    /// True if no gateway has answered.
+    is_prediction: bool,
+    has_mute_gateway: bool,
+}
+
+/// One region's part in a request, and the answers to the three questions about it.
+#[derive(Debug, Default)]
+struct Row {
+    role: Role,
+    /// False if only an earlier answer names the region, because the gateway has restarted since.
+    is_known: bool,
+    is_local: bool,
+    has_obstacle: bool,
+    /// All doubts. The first of each stage decides.
+    doubts: BTreeMap<Stage, Vec<Doubt>>,
+    /// The remedies for the first doubt about the request, and about its companion.
+    remedies: Vec<Remedy>,
+    /// True if the region was reached, and its replies match their count.
+    is_whole: bool,
+    /// True if the region has nodes but no list, and none has answered a search for an agent.
+    is_silent: bool,
+    /// A name under which a ping gets only to this region.
+    federation: Option<Cluster>,
+    /// The gateways' statements about its nodes, if the request has to get there.
+    statement: Option<Statement>,
+    comparison: Comparison,
+}
+
+/// The reason why a request has to get to a region, or does not.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Role {
+    /// The gateways know the region, but send no such request there. For example, it lacks the collective.
+    #[default]
+    Unaddressed,
+    /// An export rule of the client's region keeps the command from it.
+    Excluded,
+    /// It would get such a request, but has none of the nodes that this one names.
+    NotNeeded,
+    /// It gets the request, but has no nodes, and so is never missing.
+    Empty,
+    /// It must get the request, and is reached unless there is a doubt.
+    Addressed,
+}
+
+/// The evidence that has raised a doubt. Regions are reported in this order, and then by name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Gateways,
+    Lists,
+    CompanionGateways,
+    CompanionLists,
+    Recheck,
+}
+
+/// The fallback if no gateway answers: what a client concludes from the routes in an admin API.
+#[derive(Debug, Default)]
+pub struct Prediction {
+    /// The regions without a route, and the sources that could not be asked.
+    pub missing: Missing,
+    /// Remarks that change no exit code.
+    pub notes: Vec<String>,
+    /// The names of all regions that the admin API knows.
+    pub known_regions: BTreeSet<String>,
+    /// True if a gateway is alive, but cannot answer clients.
+    pub has_mute_gateway: bool,
+}
+
+impl From<Prediction> for Judgement {
+    fn from(Prediction { missing, notes, known_regions, has_mute_gateway }: Prediction) -> Self {
+        let mut judgement = Self {
+            other_gaps: missing,
+            other_notes: notes,
+            is_prediction: true,
+            has_mute_gateway,
+            ..Self::default()
+        };
+        judgement.add_known(known_regions);
+        judgement
+    }
+}
+
+impl Judgement {
+    /// Judges a request that consists of this number of messages.
+    pub(crate) fn new(answers: &Answers, observed: &Observed, messages: u64) -> Self {
+        let ranked = answers.ranked();
+        let excluded = answers
+            .excluded_regions()
+            .into_iter()
+            .map(|name| (name, Row { role: Role::Excluded, ..Row::default() }));
+        let reported = answers.regions().map(|region| {
+            (region.name.to_owned(), Row::new(&Evidence { region, answers, observed, messages }))
+        });
+        let mut judgement = Self {
+            rows: excluded.chain(reported).collect(),
+            own_region: ranked.iter().find_map(|received| received.answer.region.clone()),
+            has_mute_gateway: observed.mute_gateway.is_some(),
+            ..Self::default()
+        };
+        judgement.add_known(answers.known_regions());
+        if observed.has_federation_broker() {
+            let note = "a Federation Broker answered: the regions behind it are not checked";
+            judgement.other_notes.push(note.to_owned());
+        } else {
+            for name in answers.unknown_federations() {
+                let reason = "no gateway has this name in [federation] names";
+                judgement.other_gaps.regions.push(MissingRegion::new(name, reason));
+                judgement.add_known([clean_line(name).into_owned()]);
+            }
+        }
+        let is_cut_off = !ranked.is_empty() && ranked.iter().all(|it| it.answer.is_cut_off);
+        if let Some(gateway) = &observed.mute_gateway {
+            judgement.other_notes.push(format!(
+                "gateway {gateway} may not answer clients, so routes count instead of its receipts"
+            ));
+        } else if is_cut_off && observed.answered.is_empty() {
+            judgement.add_unknown(NO_REGION_REACHED);
+        }
+        judgement
+    }
+
+    /// Adds the reason why it is not known which regions are missing.
+    pub fn add_unknown(&mut self, why: &str) {
+        self.other_gaps.add_unknown(why);
+    }
+
+    /// Notes that the client has lost messages from its broker.
+    pub(crate) fn add_interruption(&mut self) {
+        self.other_gaps.sources.push(INTERRUPTED.to_owned());
+    }
+
+    /// Adds the missed nodes, and the doubt about a region with a dead gateway.
+    pub(crate) fn compare_with(&mut self, known: &KnownNodes) {
+        for (name, row) in &mut self.rows {
+            let Some(statement) = &row.statement else { continue };
+            row.comparison = known.compare(name, statement);
+            // A list shows which nodes have the agent, so a further ping would add nothing.
+            row.is_silent &= row.comparison.is_unlisted;
+            if let Some(gateway) = row.comparison.dead_sibling.clone() {
+                let doubt = Doubt::Unproven(Cause::DeadSibling(gateway), Remedy::None);
+                row.doubts.insert(Stage::Lists, vec![doubt]);
+            }
+        }
+    }
+
+    /// Adds the verdict on the ping that has accompanied a filtered one, which the `found` nodes answered.
+    pub(crate) fn add_companion(&mut self, mut companion: Self, found: &BTreeSet<&str>) {
+        self.other_gaps.add(companion.other_gaps);
+        for name in companion.rows.keys() {
+            self.rows.entry(name.clone()).or_default();
+        }
+        for (name, row) in &mut self.rows {
+            row.add_companion(companion.rows.remove(name).unwrap_or_default(), found);
+        }
+    }
+
+    pub(crate) fn set_unmatched(&mut self, nodes: BTreeSet<String>) {
+        self.unmatched = nodes;
+    }
+
+    /// Marks a region as missing that has not answered the pings without a filter either.
+    pub(crate) fn add_silence(&mut self, region: String) {
+        let doubts = vec![Doubt::Missing(Cause::NoNodeAnswered)];
+        self.rows.entry(region).or_default().doubts.insert(Stage::Recheck, doubts);
+    }
+
+    fn add_known(&mut self, regions: impl IntoIterator<Item = String>) {
+        regions.into_iter().for_each(|name| self.rows.entry(name).or_default().is_known = true);
+    }
+}
+
+impl Row {
+    /// Judges a region on which the gateways have reported.
+    fn new(evidence: &Evidence<'_>) -> Self {
+        let report = &evidence.region.report;
+        let mut row = Self {
+            role: Role::NotNeeded,
+            is_local: report.is_local,
+            has_obstacle: report.obstacle.is_some(),
+            federation: report.federation.clone(),
+            ..Self::default()
+        };
+        if !delivery::is_needed(evidence) {
+            return row;
+        }
+        let doubts = evidence.doubts();
+        let remedy = doubts.first().and_then(Doubt::remedy).filter(|_| !evidence.is_given_up());
+        row.statement = Some(nodes::statement(evidence));
+        row.is_silent = doubts.is_empty() && nodes::may_only_lack_agent(evidence);
+        if nodes::may_exist(evidence) {
+            row.role = Role::Addressed;
+            row.remedies.extend(remedy);
+            row.is_whole = doubts.is_empty() && replies::are_proven(evidence);
+            row.doubts.insert(Stage::Gateways, doubts);
+        } else {
+            row.role = Role::Empty;
+            // Its first node may have just connected, so the request should still get there.
+            if let [Doubt::Unproven(_, Remedy::AwaitReceipt | Remedy::Repeat), ..] = doubts[..] {
+                row.remedies.extend(remedy);
+            }
+        }
+        row
+    }
+
+    /// Adds the doubts about a ping without the filter, and takes its answer to the third question. A node
+    /// that has answered only the filtered ping is `found`, and so not missed.
+    fn add_companion(&mut self, companion: Self, found: &BTreeSet<&str>) {
+        for (stage, doubts) in companion.doubts {
+            let is_first = stage == Stage::Gateways;
+            let stage = if is_first { Stage::CompanionGateways } else { Stage::CompanionLists };
+            self.doubts.insert(stage, doubts);
+        }
+        self.remedies.extend(companion.remedies);
+        self.is_silent = companion.is_silent;
+        self.federation = companion.federation;
+        self.comparison = companion.comparison;
+        self.comparison.missed.named.retain(|node, _| !found.contains(node.as_str()));
+    }
+
+    fn first_doubt(&self, stage: Stage) -> Option<&Doubt> {
+        self.doubts.get(&stage)?.first()
+    }
+}
+
+#[cfg(test)]
+mod tests;
