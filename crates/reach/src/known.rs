@@ -41,10 +41,16 @@ pub(crate) struct Statement {
     pub(crate) is_tally_late: bool,
     /// The number of nodes that are not connected, according to its hints.
     pub(crate) disconnected: u64,
-    pub(crate) lost_sibling: Option<String>,
-    /// A gateway beside the client that has answered no question. Its siblings need some seconds to find
-    /// that it has died.
-    pub(crate) silent_sibling: Option<String>,
+    pub(crate) failed_sibling: Option<FailedSibling>,
+}
+
+/// A gateway of the client's region that may have died with its broker, whose nodes would then be missing.
+#[derive(Debug)]
+pub(crate) struct FailedSibling {
+    pub(crate) gateway: String,
+    /// True if its siblings report it as dead, which takes them some seconds. Until then, the client only
+    /// sees that it answers no question.
+    pub(crate) is_lost: bool,
 }
 
 /// The result of comparing the replies of one region with its lists.
@@ -53,7 +59,7 @@ pub(crate) struct Comparison {
     pub(crate) missed: MissedNodes,
     /// True if the region has shown no list of all its nodes.
     pub(crate) is_unlisted: bool,
-    /// A gateway that may have died with its broker, whose nodes would then be missing.
+    /// The [`FailedSibling`], if nodes may be missing because of it.
     pub(crate) dead_sibling: Option<String>,
     /// True if only a ping without the filter can show whether a broker has died.
     pub(crate) needs_companion: bool,
@@ -160,9 +166,8 @@ impl KnownNodes {
             let Some(region) = self.regions.get_mut(name) else { continue };
             // Another region gives no names unless one of its nodes has answered.
             let Some(replies) = self.replies.of(name, region) else { continue };
-            let needs_names = self.thoroughness != Thoroughness::Numbers
-                || statement.lost_sibling.is_some()
-                || statement.silent_sibling.is_some();
+            let needs_names =
+                self.thoroughness != Thoroughness::Numbers || statement.failed_sibling.is_some();
             if !needs_names || awaited.contains(name) {
                 continue;
             }
@@ -229,23 +234,17 @@ impl KnownNodes {
             list::missed(&region.lists, &answered)
         };
         let is_unlisted = !region.lists.iter().any(List::is_whole);
-        let mut comparison = Comparison { missed, is_unlisted, ..Comparison::default() };
-        if let Some(sibling) = &statement.lost_sibling {
-            if answered.expected == Expected::Matching {
-                comparison.needs_companion = true;
-            } else if is_unlisted
-                || region.lists.iter().any(|list| list.may_lack_a_server(&answered))
-            {
-                comparison.dead_sibling = Some(sibling.clone());
-            }
-        } else if let Some(sibling) = &statement.silent_sibling
-            && region.lists.iter().any(|list| list.lacks_a_server(&answered))
-        {
-            // A silent sibling may only be busy. So doubt the region only if many nodes of one server
-            // are silent too.
-            comparison.dead_sibling = Some(sibling.clone());
-        }
-        comparison
+        let sibling = statement.failed_sibling.as_ref();
+        let is_lost = sibling.is_some_and(|sibling| sibling.is_lost);
+        let needs_companion = is_lost && answered.expected == Expected::Matching;
+        // After a loss, the lists must prove that no server is missing. A silent sibling may only be
+        // busy, so there the region is in doubt only if they prove that one is missing.
+        let lacks_a_server = |list: &List| list.lacks_a_server(&answered).unwrap_or(is_lost);
+        let dead_sibling = sibling
+            .filter(|_| !needs_companion)
+            .filter(|_| (is_lost && is_unlisted) || region.lists.iter().any(lacks_a_server))
+            .map(|sibling| sibling.gateway.clone());
+        Comparison { missed, is_unlisted, dead_sibling, needs_companion }
     }
 
     fn lists_mut(&mut self) -> impl Iterator<Item = &mut List> {

@@ -11,7 +11,7 @@ use antiphon_wire::reach::{Count, Nodes};
 use super::Evidence;
 use crate::Audience;
 use crate::doubt::{Cause, Doubt, Remedy};
-use crate::known::Statement;
+use crate::known::{FailedSibling, Statement};
 
 /// Returns false if the region has no nodes, and none that could have returned since its broker was read.
 /// A new node announces its start, but a known one reconnects without notice.
@@ -35,7 +35,9 @@ pub(crate) fn may_only_lack_agent(evidence: &Evidence<'_>) -> bool {
 pub(crate) fn statement(Evidence { region, answers, observed, .. }: &Evidence<'_>) -> Statement {
     let report = &region.report;
     let may_have_died = report.is_local && observed.mute_gateway.is_none();
-    let silent_sibling = may_have_died.then(|| answers.silent_siblings().next()).flatten();
+    let silent = may_have_died.then(|| answers.silent_siblings().next()).flatten();
+    let gateway = report.lost_sibling.as_ref().or(silent.map(|sibling| &sibling.gateway));
+    let is_lost = report.lost_sibling.is_some();
     Statement {
         is_local: report.is_local,
         tallies: region.tallies.clone(),
@@ -43,8 +45,7 @@ pub(crate) fn statement(Evidence { region, answers, observed, .. }: &Evidence<'_
             && region.tallies.is_empty()
             && matches!(report.count, Some(Count::Awaited(_))),
         disconnected: report.disconnected,
-        lost_sibling: report.lost_sibling.clone(),
-        silent_sibling: silent_sibling.map(|sibling| sibling.gateway.clone()),
+        failed_sibling: gateway.cloned().map(|gateway| FailedSibling { gateway, is_lost }),
     }
 }
 

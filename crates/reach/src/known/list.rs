@@ -109,22 +109,14 @@ impl List {
         names.connected().any(|node| answered.lacks(node)).then_some(latest)
     }
 
-    /// Returns false if most connected nodes of each server have answered.
-    pub(super) fn may_lack_a_server(&self, answered: &Answered<'_>) -> bool {
-        if self.names().is_some() {
-            self.lacks_a_server(answered)
-        } else {
-            !self.is_matched(answered)
-        }
-    }
-
-    /// Returns true if the names show that at least half of a server's connected nodes are silent.
-    pub(super) fn lacks_a_server(&self, answered: &Answered<'_>) -> bool {
-        let Some(names) = self.names() else { return false };
-        names.servers.values().any(|server| {
+    /// Returns true if at least half of a server's connected nodes are silent. Returns `None` if only
+    /// names could show that, and the client has none.
+    pub(super) fn lacks_a_server(&self, answered: &Answered<'_>) -> Option<bool> {
+        let Some(names) = self.names() else { return self.is_matched(answered).then_some(false) };
+        Some(names.servers.values().any(|server| {
             let silent = server.names.iter().filter(|node| answered.lacks(node)).count() as u64;
             silent > 0 && silent * 2 >= server.connected
-        })
+        }))
     }
 
     /// Returns true if the tally alone shows that no node was missed.
