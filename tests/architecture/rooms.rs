@@ -34,6 +34,49 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "client",
+        &[
+            // The basics.
+            "text",
+            "error",
+            "fabric",
+            "environment",
+            "config",
+            "filter",
+            "limit",
+            "ddl",
+            "program",
+            "missed",
+            "signer",
+            "request",
+            "regions",
+            "groups",
+            // The stored job.
+            "job",
+            // The connection.
+            "memory",
+            "connection",
+            "client",
+            "connect",
+            // The operations.
+            "results",
+            "aggregate",
+            "discovery",
+            "reach",
+            "rpc",
+            "rpcutil",
+            "tasks",
+            "playbook",
+            "openbolt",
+            // The exit code and the closing lines.
+            "outcome",
+            // The command line. Only these modules can print.
+            "render",
+            "console",
+            "cli",
+        ],
+    ),
+    (
         "cli",
         &[
             "suggest",

@@ -55,8 +55,8 @@ use crate::config::Profile;
 use crate::connect::connect;
 use crate::console::Console;
 use crate::environment::Environment;
+use crate::memory::Memory;
 use crate::one_line;
-use crate::reach::Memory;
 use crate::render::Style;
 
 /// Connects, runs `work` with the client, disconnects and returns the exit code.

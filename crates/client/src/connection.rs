@@ -17,9 +17,10 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
-use crate::reach::UNUSED_SUBJECT;
 use crate::regions;
 
+/// A subject beside that of a client's question to gateways, to which no gateway subscribes.
+pub(crate) const UNUSED_SUBJECT: &str = "antiphon.broadcast.service.unused";
 /// The longest wait for a lost broker between two steps. While the client collects replies, their
 /// deadline applies instead.
 const AWAY_MAX: Duration = Duration::from_secs(10);

@@ -1,11 +1,13 @@
 //! Filters from the command line: `-F`, `-C`, `-A`, `-I`, `-W` and `-S`.
 
+mod expression;
 mod fact;
 
 use antiphon_settings::LIST_SYNTAX;
 use antiphon_wire::{Filter, IdError, Identity};
 
-use crate::expression::{ExpressionError, for_nodes};
+pub use expression::ExpressionError;
+use expression::for_nodes;
 pub use fact::{RegexError, parse_fact};
 pub(crate) use fact::{check_regex, exact};
 

@@ -38,7 +38,6 @@ pub(crate) use scope::{Coverage, Gap, Scope};
 pub(crate) use selection::{FabricMarks, Selection};
 pub use summary::{JobSummary, OpenRegion};
 
-use crate::discovery::OwnEntries;
 use crate::missed::Missed;
 
 /// The last millisecond of the year 9999. Later dates cannot be printed.
@@ -61,8 +60,6 @@ pub(crate) struct Job {
     /// The nodes for which the command is meant.
     current: BTreeSet<Identity>,
     acting: Acting,
-    /// The entries of the user's own lists of nodes to leave out.
-    pub(crate) own_entries: OwnEntries,
 }
 
 /// The way in which a command has come to its job.
@@ -175,19 +172,18 @@ impl Job {
     }
 
     /// Leaves out the nodes of a user's list, which also dismisses failed, silent and missed ones.
+    /// `entries` has the names that a person has written, and may have misspelt.
     pub(crate) fn leave_out(
         &mut self,
         nodes: Vec<Identity>,
-        own: OwnEntries,
+        mut entries: Vec<Identity>,
     ) -> Result<(), JobError> {
         let mut records =
             self.progress.change(nodes, State::LeftOut, |state| state != Some(State::Done));
-        let mut unknown = own.names();
-        unknown.retain(|entry| self.progress.state(entry).is_none());
-        if !unknown.is_empty() {
-            records.push(Record::Unchecked(Names(unknown)));
+        entries.retain(|entry| self.progress.state(entry).is_none());
+        if !entries.is_empty() {
+            records.push(Record::Unchecked(Names(entries)));
         }
-        self.own_entries.extend(own);
         self.write(records)
     }
 

@@ -16,12 +16,12 @@ pub mod ddl;
 pub mod discovery;
 mod environment;
 mod error;
-mod expression;
 mod fabric;
 mod filter;
 mod groups;
 mod job;
 mod limit;
+mod memory;
 mod missed;
 mod openbolt;
 pub mod playbook;
@@ -44,10 +44,10 @@ pub use connection::{Connection, ConnectionError};
 pub use console::Console;
 pub use environment::Environment;
 pub use error::one_line;
-pub use expression::ExpressionError;
 pub use fabric::{Fabric, MissingRegion, ReachFuture, ReachQuery, away_line};
 pub use filter::{
-    FactFilterError, FilterError, FilterWords, RegexError, literal_identities, parse_fact,
+    ExpressionError, FactFilterError, FilterError, FilterWords, RegexError, literal_identities,
+    parse_fact,
 };
 pub use job::{JobError, JobSummary, NodeCounts, OpenRegion};
 pub use limit::{Limit, LimitError, Pick};

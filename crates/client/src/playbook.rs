@@ -27,7 +27,7 @@ pub use antiphon_playbook::{
 };
 pub use check::{check, timeouts};
 pub(crate) use collective::by_collective;
-pub use describe::{some_nodes, told};
+pub use describe::told;
 pub(crate) use drive::since;
 pub use drive::{DriveError, Driver, Question, Taken, Watcher};
 pub use inputs::{OriginError, find_inputs};
@@ -36,3 +36,5 @@ pub use report::{Answered, Report, Requested, State, Told};
 pub(crate) use store::Omitted;
 pub use store::{Begun, Folder, Journal, Lock, Store, StoreError, Way};
 pub use task::{check_tasks, has_tasks};
+
+pub use crate::text::some_nodes;

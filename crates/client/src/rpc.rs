@@ -203,9 +203,11 @@ impl<'a, 'c> Run<'a, 'c> {
             }
             let routable;
             let group = match group {
-                // The discovery has just shown the routes for the first batch.
-                Targets::Nodes(batch) if index > 0 => {
-                    routable = self.exchange.routable(batch, &mut routes).await?;
+                // The discovery has just shown the routes for the first batch. Nodes that are held back
+                // from a later one stay askable for the job's next run.
+                Targets::Nodes(batch) if index > 0 && self.exchange.is_acting() => {
+                    let (client, deferred) = self.exchange.lend_client();
+                    routable = routes.routable(batch, client, deferred).await?;
                     routes
                         .take_warnings()
                         .for_each(|warning| progress(Progress::Trouble(&warning)));

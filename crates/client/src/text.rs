@@ -1,6 +1,7 @@
 //! Helpers for text from nodes and other sources.
 
 pub(crate) use antiphon_output::text::{clean, clean_line, cut};
+use antiphon_playbook::HERE;
 
 /// The maximum width of a column. One long text must not push all others away, and formatting
 /// panics for widths above 65,535.
@@ -23,6 +24,17 @@ pub(crate) fn is_plain_name(name: &str) -> bool {
 /// Returns the width of a column for these texts, in characters. Longer texts are not cut.
 pub(crate) fn column<T: AsRef<str>>(texts: impl Iterator<Item = T>) -> usize {
     texts.map(|text| text.as_ref().chars().count()).max().unwrap_or(0).min(COLUMN_MAX)
+}
+
+/// Returns the names of at most `max` nodes, and the number of the others. An empty name means this
+/// host.
+pub fn some_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, max: usize) -> String {
+    let mut nodes = nodes.into_iter().map(|node| if node == HERE { "this host" } else { node });
+    let named = nodes.by_ref().take(max).collect::<Vec<_>>().join(", ");
+    match nodes.count() {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 
 use super::discovery::Found;
+use super::job::OpenJob;
 use super::names::{leave_out, plain_names};
 use super::options::Format;
 use super::region::{self, LOCAL};
@@ -17,7 +18,7 @@ use super::{
 use crate::client::Client;
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::job::{Job, JobSettings};
+use crate::job::JobSettings;
 use crate::openbolt::{Alias, Groups, Transport};
 
 /// The agent that discovery asks for, as in Choria. Every node has it.
@@ -83,7 +84,7 @@ impl FindArgs {
     ) -> Result<Verdict, CommandError> {
         let profile = profile(&self.connect, console, environment)?;
         let wanted = self.filter.wanted(AGENT, &profile.config)?;
-        let job = job::open_for_search(Some(&JobSettings::of(environment)), console)?;
+        let open = job::open_for_search(Some(&JobSettings::of(environment)), console)?;
         let way = self.discovery.way(&profile.config, &profile.sources, &wanted, console)?;
         if !way.asks_nodes(&wanted) && !self.connect.federations.is_empty() {
             console.warn("no node is asked, so the list may have nodes outside --federations; use --dm broadcast");
@@ -97,7 +98,7 @@ impl FindArgs {
                 found
             }
         };
-        self.print(found?, job, console)
+        self.print(found?, open, console)
     }
 
     /// Returns true if the output is an inventory for OpenBolt.
@@ -118,11 +119,11 @@ impl FindArgs {
     ) -> Result<Verdict, CommandError> {
         let wanted = self.filter.wanted(AGENT, &client.config)?;
         let configured = self.connect.configured_region(&client.config, environment)?;
-        let mut job = job::open_for_search(client.job_settings.as_ref(), console)?;
+        let mut open = job::open_for_search(client.job_settings.as_ref(), console)?;
         let (mut found, mut silent) =
             self.discovery.answering_nodes(client, &wanted, console).await?;
         let has_none = found.nodes.is_empty();
-        job::leave_out(&mut job, &mut found.nodes, &mut silent)?;
+        job::leave_out(&mut open, &mut found.nodes, &mut silent)?;
         let learned = if configured.is_none() { region::of_gateways(client).await } else { None };
         let nodes = &found.nodes;
         let is_other = |region: &String| {
@@ -146,7 +147,7 @@ impl FindArgs {
         let reason = "which OpenBolt would not take for the name of a node";
         let verdict = leave_out(&groups.left_out, reason, found.verdict(verdict), console);
         let result = if has_none { Err(found.no_nodes()) } else { Ok(verdict) };
-        job::conclude_search(&job, found.reach.shortfall, result, console)
+        job::conclude_search(&open.job, found.reach.shortfall, result, console)
     }
 
     /// Runs the command with an existing client.
@@ -159,19 +160,19 @@ impl FindArgs {
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
         let wanted = self.filter.wanted(AGENT, &client.config)?;
-        let job = job::open_for_search(client.job_settings.as_ref(), console)?;
+        let open = job::open_for_search(client.job_settings.as_ref(), console)?;
         let found = self.discovery.nodes(client, &wanted, console).await?;
-        self.print(found, job, console)
+        self.print(found, open, console)
     }
 
     fn print(
         &self,
         mut found: Found,
-        mut job: Job,
+        mut open: OpenJob,
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
         let has_none = found.nodes.is_empty();
-        job::leave_out(&mut job, &mut found.nodes, &mut Vec::new())?;
+        job::leave_out(&mut open, &mut found.nodes, &mut Vec::new())?;
         let nodes = &found.nodes;
         let mut verdict = found.verdict(Verdict::Good);
         if self.format.is_document() {
@@ -189,6 +190,6 @@ impl FindArgs {
             ));
         }
         let result = if has_none { Err(found.no_nodes()) } else { Ok(verdict) };
-        job::conclude_search(&job, found.reach.shortfall, result, console)
+        job::conclude_search(&open.job, found.reach.shortfall, result, console)
     }
 }

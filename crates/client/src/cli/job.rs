@@ -21,17 +21,24 @@ use super::discovery::Found;
 use super::reach::Reach;
 use crate::client::Client;
 use crate::console::Console;
-use crate::discovery::{DiscoveryError, Excluded, ListFormat, near_matches};
+use crate::discovery::{DiscoveryError, Excluded, ListFormat, OwnEntries, near_matches};
 use crate::job::{
     Access, Coverage, Job, JobName, JobSettings, Kind, Search, State, Work, date, is_stored, now_ms,
 };
-use crate::playbook::some_nodes;
+use crate::text::some_nodes;
 
 pub(super) const EXCEPT: &str = "--except";
 pub(super) const JOB: &str = "--job";
 
 /// The maximum number of entries without a match to name.
 const UNMATCHED_NAMED: usize = 5;
+
+/// The job of a command, with the entries of the user's own lists, which its nodes must not resemble.
+#[derive(Default)]
+pub(super) struct OpenJob {
+    pub(super) job: Job,
+    entries: OwnEntries,
+}
 
 /// The files of `--except`.
 struct Exceptions<'a> {
@@ -45,10 +52,12 @@ pub(super) fn open(
     access: Access,
     client: &Client,
     console: &mut Console,
-) -> Result<Job, CommandError> {
-    let Some(settings) = &client.job_settings else { return Ok(Job::unnamed(work)) };
+) -> Result<OpenJob, CommandError> {
+    let Some(settings) = &client.job_settings else {
+        return Ok(OpenJob { job: Job::unnamed(work), ..OpenJob::default() });
+    };
     let exceptions = Exceptions::read(settings, console)?;
-    let mut job = match (&settings.name, exceptions.stored) {
+    let job = match (&settings.name, exceptions.stored) {
         (Some(_), Some(path)) => {
             let problem = format!("{} is the file of a job, but {JOB} names one", path.display());
             return Err(CommandError::Option { option: EXCEPT, problem });
@@ -65,23 +74,21 @@ pub(super) fn open(
         (None, None) => Job::unnamed(work),
     };
     // A finished job keeps its time, and has no node to dismiss.
-    if !(job.is_named() && job.progress().is_finished()) {
-        exceptions.add_lists_to(&mut job)?;
+    if job.is_named() && job.progress().is_finished() {
+        return Ok(OpenJob { job, ..OpenJob::default() });
     }
-    Ok(job)
+    exceptions.add_lists_to(job)
 }
 
 /// Returns the nodes that a search leaves out, as a job. It accepts the file of any action.
 pub(super) fn open_for_search(
     settings: Option<&JobSettings>,
     console: &mut Console,
-) -> Result<Job, CommandError> {
-    let Some(settings) = settings else { return Ok(Job::default()) };
+) -> Result<OpenJob, CommandError> {
+    let Some(settings) = settings else { return Ok(OpenJob::default()) };
     let exceptions = Exceptions::read(settings, console)?;
     let stored = exceptions.stored.map(|path| Job::load(path, Access::Read));
-    let mut job = stored.transpose()?.unwrap_or_default();
-    exceptions.add_lists_to(&mut job)?;
-    Ok(job)
+    exceptions.add_lists_to(stored.transpose()?.unwrap_or_default())
 }
 
 fn open_named(
@@ -133,12 +140,14 @@ impl<'a> Exceptions<'a> {
         Ok(Self { stored: stored.first().map(|path| path.as_path()), lists })
     }
 
-    fn add_lists_to(self, job: &mut Job) -> Result<(), CommandError> {
+    fn add_lists_to(self, mut job: Job) -> Result<OpenJob, CommandError> {
+        let mut entries = OwnEntries::default();
         for Excluded { nodes, silent, own, .. } in self.lists {
             job.import(silent, State::Silent)?;
-            job.leave_out(nodes, own)?;
+            job.leave_out(nodes, own.names())?;
+            entries.extend(own);
         }
-        Ok(())
+        Ok(OpenJob { job, entries })
     }
 }
 
@@ -206,51 +215,53 @@ fn discard_if_void(job: &mut Job) -> bool {
 /// Adds the result of a discovery to the job, and removes the nodes that must not be asked. `absent`
 /// contains nodes that were named, and do not answer.
 pub(super) fn select(
-    job: &mut Job,
+    open: &mut OpenJob,
     found: &mut Found,
     absent: &mut Vec<Identity>,
     client: &Client,
     console: &mut Console,
 ) -> Result<(), CommandError> {
+    let job = &mut open.job;
     add_search(job, found.nodes.iter().chain(&*absent), &mut found.reach, client, console)?;
     if found.nodes.is_empty() && absent.is_empty() && (!job.is_named() || discard_if_void(job)) {
         found.reach.shortfall.report(console);
         return Err(found.no_nodes());
     }
-    leave_out(job, &mut found.nodes, absent)?.report(client, console);
+    leave_out(open, &mut found.nodes, absent)?.report(client, console);
     Ok(())
 }
 
 /// Removes the nodes that must not be asked from those that were found, and from those that were only
 /// named. Fails if an entry of the user's lists nearly matches a remaining node.
 pub(super) fn leave_out(
-    job: &mut Job,
+    open: &mut OpenJob,
     nodes: &mut Vec<Identity>,
     absent: &mut Vec<Identity>,
 ) -> Result<LeftOut, CommandError> {
+    let job = &open.job;
     let left_out = [job.take_excluded(nodes), job.take_excluded(absent)].concat();
     let remaining = [nodes.as_slice(), absent].concat();
     // An entry may also be meant for a node that a named job will ask when it returns.
     let awaited = job.progress().in_state(State::Missed).filter(|_| job.is_named());
     let askable: Vec<_> = remaining.iter().chain(awaited).cloned().collect();
-    let unmatched = check_entries(job, &left_out, &askable)?;
+    let unmatched = check_entries(open, &left_out, &askable)?;
     Ok(LeftOut { nodes: left_out, remaining: remaining.len(), unmatched })
 }
 
 /// Checks that no entry of the user's lists, in this command or an earlier one, nearly matches a node
 /// that would be asked. Returns this command's first entries that match no node.
 fn check_entries(
-    job: &mut Job,
+    OpenJob { job, entries }: &mut OpenJob,
     left_out: &[Identity],
     askable: &[Identity],
 ) -> Result<String, CommandError> {
     job.mark_checked(left_out.to_vec())?;
     let slips = near_matches(&job.progress().unchecked, askable);
-    let unmatched = match job.own_entries.check(left_out, askable) {
+    let unmatched = match entries.check(left_out, askable) {
         Ok(unmatched) => some_nodes(unmatched, UNMATCHED_NAMED),
         Err(error) => {
             // The error offers to remove the entry from its list, so the job must not insist on it.
-            let mut reported = job.own_entries.names();
+            let mut reported = entries.names();
             reported.retain(|entry| slips.contains_key(entry));
             job.mark_checked(reported)?;
             return Err(DiscoveryError::from(error).into());

@@ -19,7 +19,7 @@ use crate::console::Console;
 use crate::discovery::{Continue, Pong, WINDOW};
 use crate::environment::Environment;
 use crate::fabric::{Missing, MissingRegion};
-use crate::reach::{Finding, NO_NODE_ANSWERED, Search, Searched, search};
+use crate::reach::{Finding, NO_NODE_ANSWERED, Search, SearchEvent, Searched, search};
 use crate::render::{Context, PingAnswer, PingOutcome, ping_document, ping_line, ping_summary};
 use crate::text::{clean_line, is_plain_name};
 
@@ -187,20 +187,20 @@ impl PingArgs {
     ) -> Result<(PingOutcome, Finding), CommandError> {
         let mut answers = Vec::new();
         let mut printed = Ok(());
-        let Searched { published, finding } =
-            search(client, wanted, console, &mut |pong, console| {
-                match pong {
-                    Pong::Trouble(trouble) => console.warn(&trouble),
-                    Pong::Answer { sender, delay } => {
-                        let answer = PingAnswer { sender: clean_line(&sender).into_owned(), delay };
-                        printed = self.show(&answer, console);
-                        answers.push(answer);
-                    }
+        let Searched { published, finding } = search(client, wanted, &mut |event| {
+            match event {
+                SearchEvent::Notice(notice) => console.say(&notice),
+                SearchEvent::Pong(Pong::Trouble(trouble)) => console.warn(&trouble),
+                SearchEvent::Pong(Pong::Answer { sender, delay }) => {
+                    let answer = PingAnswer { sender: clean_line(&sender).into_owned(), delay };
+                    printed = self.show(&answer, console);
+                    answers.push(answer);
                 }
-                let enough = self.expect.is_some_and(|expected| answers.len() >= expected);
-                if enough || printed.is_err() { Continue::No } else { Continue::Yes }
-            })
-            .await?;
+            }
+            let enough = self.expect.is_some_and(|expected| answers.len() >= expected);
+            if enough || printed.is_err() { Continue::No } else { Continue::Yes }
+        })
+        .await?;
         printed?;
         let overhead = published.saturating_duration_since(start);
         Ok((PingOutcome { answers, overhead }, finding))

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::playbook::some_nodes;
+use crate::text::some_nodes;
 
 /// The maximum number of names in a description.
 const NAMED: usize = 5;

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::progress::Progress;
 use super::record::NodeCounts;
 use super::scope::Scope;
-use crate::playbook::some_nodes;
+use crate::text::some_nodes;
 
 /// The maximum number of regions to name, because a hub may have a thousand sites.
 const NAMED: usize = 20;

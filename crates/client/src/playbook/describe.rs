@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use antiphon_playbook::{HERE, News, Purpose, place};
+use antiphon_playbook::{News, Purpose, place};
+
+use crate::text::some_nodes;
 
 /// The maximum number of failed nodes to name on one line, and of nodes with an unknown result.
 const NAMED: usize = 5;
@@ -39,15 +41,4 @@ pub fn told(news: &News) -> String {
 
 fn named_failure(node: &str, why: &str) -> String {
     if node.is_empty() { why.to_owned() } else { format!("{node} ({why})") }
-}
-
-/// Returns the names of at most `max` nodes, and the number of the others. An empty name means this
-/// host.
-pub fn some_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, max: usize) -> String {
-    let mut nodes = nodes.into_iter().map(|node| if node == HERE { "this host" } else { node });
-    let named = nodes.by_ref().take(max).collect::<Vec<_>>().join(", ");
-    match nodes.count() {
-        0 => named,
-        more => format!("{named} and {more} more"),
-    }
 }

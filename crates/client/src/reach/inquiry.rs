@@ -10,10 +10,10 @@ use antiphon_wire::{Collective, RequestId};
 use bytes::Bytes;
 use tokio::time::{Instant, sleep_until};
 
-use super::{Audience, Finding, Sent, Silence, UNUSED_SUBJECT};
-use crate::client::{Client, ExchangeError};
+use super::{Audience, Finding, Silence};
+use crate::client::{Client, ExchangeError, Sent};
 use crate::config::AskGateways;
-use crate::connection::{ConnectionError, ConnectionEvent};
+use crate::connection::{ConnectionError, ConnectionEvent, UNUSED_SUBJECT};
 use crate::request::new_request_id;
 
 /// Asks the gateways about the request that the client has sent last. It is never sent again.

@@ -8,11 +8,10 @@ use antiphon_wire::reach::Intent;
 use antiphon_wire::{Collective, Filter, Identity};
 use tokio::time::Instant;
 
+use super::Finding;
 use super::inquiry::{Driver, asker};
-use super::{Finding, Sent};
-use crate::client::{Client, ExchangeError, Next, Targets};
+use crate::client::{Client, ExchangeError, Next, Sent, Targets};
 use crate::connection::ConnectionEvent;
-use crate::console::Console;
 use crate::discovery::{ANSWERS_MAX, Continue, Pong, send_check, send_ping};
 
 /// The nodes to look for.
@@ -37,12 +36,19 @@ pub(crate) struct Searched {
     pub(crate) finding: Finding,
 }
 
-/// Pings nodes, and passes each answer to `heard`.
+/// An event of a search.
+#[derive(Debug)]
+pub(crate) enum SearchEvent {
+    Pong(Pong),
+    /// A line for the user about replies that arrive after the timeout.
+    Notice(String),
+}
+
+/// Pings nodes, and passes each event to `heard`.
 pub(crate) async fn search(
     client: &mut Client,
     search: &Search<'_>,
-    console: &mut Console,
-    heard: &mut dyn FnMut(Pong, &mut Console) -> Continue,
+    heard: &mut dyn FnMut(SearchEvent) -> Continue,
 ) -> Result<Searched, ExchangeError> {
     let Search { filter, listed, timeout, window, thoroughness, .. } = *search;
     let Some(first) = Published::send(&Ping::Discovery, search, client).await? else {
@@ -63,7 +69,7 @@ pub(crate) async fn search(
             listener.state.on_sent(listener.driver.sent(ping.sent.clone()), listener.driver.now());
             listener.pings.push(ping);
         }
-        if let Outcome::Done(finding) = listener.listen(client, console, heard).await? {
+        if let Outcome::Done(finding) = listener.listen(client, heard).await? {
             return Ok(Searched { published, finding });
         }
     }
@@ -107,16 +113,15 @@ impl Listener {
     async fn listen(
         &mut self,
         client: &mut Client,
-        console: &mut Console,
-        heard: &mut dyn FnMut(Pong, &mut Console) -> Continue,
+        heard: &mut dyn FnMut(SearchEvent) -> Continue,
     ) -> Result<Outcome, ExchangeError> {
         for _ in 0..ANSWERS_MAX * self.pings.len() {
             let Some(event) = self.driver.next(&mut self.state, client).await? else { break };
             if let Some(notice) = self.state.take_notice() {
-                console.say(&notice);
+                heard(SearchEvent::Notice(notice));
             }
             if let Some(pong) = self.read(event, client)
-                && heard(pong, console) == Continue::No
+                && heard(SearchEvent::Pong(pong)) == Continue::No
             {
                 self.state.set_unneeded();
                 break;

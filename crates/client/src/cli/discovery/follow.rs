@@ -13,7 +13,7 @@ use crate::discovery::{Continue, Discovered, DiscoveryError, Method, Wanted, dis
 use crate::filter::literal_identities;
 use crate::groups::only_for;
 use crate::job::Coverage;
-use crate::reach::{Search, search};
+use crate::reach::{Search, SearchEvent, search};
 
 impl DiscoveryArgs {
     /// Finds the nodes in a way that [`way`](Self::way) returned.
@@ -137,11 +137,14 @@ impl DiscoveryArgs {
             thoroughness: client.thoroughness(),
         };
         let mut answered = Discovered::default();
-        let mut add = |pong, _: &mut Console| {
-            answered.add_pong(pong);
+        let mut add = |event| {
+            match event {
+                SearchEvent::Pong(pong) => answered.add_pong(pong),
+                SearchEvent::Notice(notice) => console.say(&notice),
+            }
             Continue::Yes
         };
-        let finding = search(client, &question, console, &mut add).await?.finding;
+        let finding = search(client, &question, &mut add).await?.finding;
         let heard: Vec<_> = answered.nodes.iter().map(Identity::as_str).collect();
         let mut reach = Reach::of_search(finding, purpose, &heard, client, console).await;
         reach.narrow(&wanted.filter, listed);

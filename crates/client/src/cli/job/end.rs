@@ -14,7 +14,7 @@ use crate::job::{Attempt, Job, Standing, State, date};
 use crate::limit::Limit;
 use crate::missed::Shortfall;
 use crate::one_line;
-use crate::playbook::some_nodes;
+use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a warning.
 const NAMED: usize = 100;

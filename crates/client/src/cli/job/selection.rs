@@ -12,7 +12,7 @@ use crate::cli::{BatchArgs, CommandError};
 use crate::client::Client;
 use crate::discovery::{Source, Wanted};
 use crate::job::Selection;
-use crate::reach::marks_of_fabric;
+use crate::memory::marks_of_fabric;
 
 /// The number of bytes of a digest that are kept.
 const DIGEST_BYTES: usize = 6;

@@ -17,7 +17,7 @@ use crate::config::Profile;
 use crate::console::Console;
 use crate::discovery::{Continue, Discovered, Pong};
 use crate::environment::Environment;
-use crate::reach::{Search, Thoroughness, search};
+use crate::reach::{Search, SearchEvent, Thoroughness, search};
 use crate::render::{PingAnswer, PingOutcome, ping_line, ping_summary};
 use crate::text::clean_line;
 
@@ -147,7 +147,14 @@ impl Job<'_> {
         let mut discovered = Discovered::default();
         let mut answers = Vec::new();
         let mut printed = Ok(());
-        let mut add = |pong: Pong, console: &mut Console| {
+        let mut add = |event| {
+            let pong = match event {
+                SearchEvent::Pong(pong) => pong,
+                SearchEvent::Notice(notice) => {
+                    console.say(&notice);
+                    return Continue::Yes;
+                }
+            };
             if is_ping && let Pong::Answer { sender, delay } = &pong {
                 let answer = PingAnswer { sender: clean_line(sender).into_owned(), delay: *delay };
                 printed = self.show(&answer, console);
@@ -157,7 +164,7 @@ impl Job<'_> {
             let is_enough = limits.answers == Some(answers.len());
             if is_enough || printed.is_err() { Continue::No } else { Continue::Yes }
         };
-        let searched = search(client, &wanted, console, &mut add).await?;
+        let searched = search(client, &wanted, &mut add).await?;
         printed?;
         discovered.troubles.iter().for_each(|trouble| console.warn(trouble));
         let names: Vec<_> = discovered.nodes.iter().map(Identity::as_str).collect();

@@ -15,6 +15,7 @@ use super::plan::{outline, warn_of_missing_facts};
 use super::resume::report;
 use super::screen::Screen;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
+use crate::cli::job::OpenJob;
 use crate::cli::piped::refuse_list;
 use crate::cli::region::LOCAL;
 use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client, job};
@@ -192,18 +193,19 @@ impl RunPlaybookArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Verdict, PlaybookError> {
-        let mut job = finish::open(&prepared, Access::Append, client, console)?;
+        let mut open = finish::open(&prepared, Access::Append, client, console)?;
         let context = SearchContext {
             folder: &prepared.folder,
             own_region: own_region(&self.connect, &prepared, environment)?,
             region_fact: self.region_fact.as_deref(),
         };
-        let found = if job.is_idle() {
+        let found = if open.job.is_idle() {
             Found::default()
         } else {
-            let found = find(&prepared, &context, &mut job, client, console).await;
-            found.inspect_err(|error| release_name(&mut job, error))?
+            let found = find(&prepared, &context, &mut open, client, console).await;
+            found.inspect_err(|error| release_name(&mut open.job, error))?
         };
+        let mut job = open.job;
         let mut begun =
             prepared.begun(&found, (&self.connect, &self.tasks), client, environment)?;
         // A job that only waits has not looked for the regions that a rollout names.
@@ -289,7 +291,7 @@ pub(super) fn own_region(
 pub(super) async fn find(
     prepared: &Prepared,
     context: &SearchContext<'_>,
-    job: &mut Job,
+    open: &mut OpenJob,
     client: &mut Client,
     console: &mut Console,
 ) -> Result<Found, PlaybookError> {
@@ -297,7 +299,7 @@ pub(super) async fn find(
     let setup = Setup { inputs: prepared.inputs.clone(), caller, ..Setup::default() };
     let values = setup.values(&prepared.playbook, Secrets::Plain);
     let mask = Mask::new(&prepared.playbook, &prepared.inputs);
-    let found = find_nodes(&prepared.playbook, &values, context, job, client, console).await;
+    let found = find_nodes(&prepared.playbook, &values, context, open, client, console).await;
     let mut found = found.map_err(|error| error.masked(&mask))?;
     add_facts(&prepared.playbook, &mut found, client, console).await?;
     if client.stop.is_cancelled() { Err(CommandError::Interrupted.into()) } else { Ok(found) }

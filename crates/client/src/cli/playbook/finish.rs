@@ -16,7 +16,7 @@ use super::begin::Prepared;
 use super::intent::requests_to_nodes;
 use super::nodes::{Found, used_sets, wanted};
 use super::resume::{report, stored_playbook};
-use crate::cli::job::{Advice, Ending};
+use crate::cli::job::{Advice, Ending, OpenJob};
 use crate::cli::{CommandError, Verdict, job};
 use crate::client::Client;
 use crate::console::Console;
@@ -31,7 +31,7 @@ pub(super) fn open(
     access: Access,
     client: &Client,
     console: &mut Console,
-) -> Result<Job, PlaybookError> {
+) -> Result<OpenJob, PlaybookError> {
     let Prepared { playbook, inputs, .. } = prepared;
     if !is_repeatable(playbook) && job::given_option(client) == Some(job::JOB) {
         let problem = "the playbook needs exactly one node set, without a limit".to_owned();

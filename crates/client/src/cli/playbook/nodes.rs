@@ -12,6 +12,7 @@ use serde_json::Map;
 use super::PlaybookError;
 use super::duplicates::answering_twice;
 use super::intent::first_action;
+use crate::cli::job::OpenJob;
 use crate::cli::reach::Reach;
 use crate::cli::{CommandError, DiscoveryArgs, FilterArgs, discovery, job, region};
 use crate::cli::{answering::answering, progress::call_with_bar};
@@ -99,7 +100,7 @@ pub(super) async fn find_nodes(
     playbook: &Playbook,
     values: &antiphon_playbook::Values,
     context: &SearchContext<'_>,
-    job: &mut Job,
+    open: &mut OpenJob,
     client: &mut Client,
     console: &mut Console,
 ) -> Result<Found, PlaybookError> {
@@ -109,7 +110,8 @@ pub(super) async fn find_nodes(
         let set = set.expand(values);
         let wanted = Wanted { action: first_action(playbook, name), ..wanted(&set, client)? };
         let Members { collective, mut nodes, mut silent, duplicates, mut reach, is_unsearched } =
-            one_set(Sought { name, set: &set, wanted, job }, context, client, console).await?;
+            one_set(Sought { name, set: &set, wanted, job: &open.job }, context, client, console)
+                .await?;
         if reach.is_partial() {
             return Err(PlaybookError::Unreached {
                 set: name.clone(),
@@ -119,17 +121,23 @@ pub(super) async fn find_nodes(
         let own_region = region::name(context.own_region.as_deref(), client).await;
         // A search that finds too few nodes must not fix those of the job.
         if nodes.len() >= set.at_least {
-            job::add_search(job, nodes.iter().chain(&silent), &mut reach, client, console)?;
+            job::add_search(
+                &mut open.job,
+                nodes.iter().chain(&silent),
+                &mut reach,
+                client,
+                console,
+            )?;
         }
         found.has_gap |= reach.has_gap();
         found.shortfall.add(reach.shortfall);
         found.missing.add(reach.missing);
         if is_unsearched {
             // This checks the entries of lists that dismiss missed nodes.
-            job::leave_out(job, &mut nodes, &mut silent)?;
+            job::leave_out(open, &mut nodes, &mut silent)?;
             continue;
         }
-        job.take_excluded(&mut silent);
+        open.job.take_excluded(&mut silent);
         if !silent.is_empty() {
             let names = some_nodes(silent.iter().map(Identity::as_str), NAMED);
             console.warn(&format!(
@@ -140,14 +148,14 @@ pub(super) async fn find_nodes(
             found.shortfall.name_nodes(console);
             let detail = format!("found {} nodes, but at_least is {}", nodes.len(), set.at_least);
             // The playbook is not wrong if its nodes are only down, so the job waits for them.
-            if job.is_named() && (found.shortfall.lacks_nodes() || !silent.is_empty()) {
+            if open.job.is_named() && (found.shortfall.lacks_nodes() || !silent.is_empty()) {
                 console.warn(&format!("{}; repeat this command later", wrong(detail)));
                 return Err(CommandError::Unfinished.into());
             }
             return Err(wrong(detail));
         }
         nodes.sort();
-        let left_out = job::leave_out(job, &mut nodes, &mut Vec::new())?;
+        let left_out = job::leave_out(open, &mut nodes, &mut Vec::new())?;
         left_out.report(client, console);
         found.excluded.extend(left_out.nodes.iter().map(|node| node.as_str().into()));
         if let Some(limit) = set.limit {
@@ -168,7 +176,8 @@ pub(super) async fn find_nodes(
         check_names(&nodes, &duplicates).map_err(wrong)?;
         needs(&set, &nodes, client, console).await.map_err(wrong)?;
         nodes.extend(left_out.nodes);
-        let facts = regions_by_fact(context, &nodes, job, client, console).await.map_err(wrong)?;
+        let facts =
+            regions_by_fact(context, &nodes, &open.job, client, console).await.map_err(wrong)?;
         for node in &nodes {
             let known = client.region(node.as_str()).map(str::to_owned);
             let region = facts.get(node.as_str()).cloned().or(known);

@@ -157,13 +157,13 @@ impl PlanArgs {
         let config = || Ok(self.connect.profile(environment)?.config);
         let prepared = Prepared::new(&self.file, &self.tasks, config, environment).await?;
         let mut client = client(&self.connect, console, environment).await?;
-        let mut job = finish::open(&prepared, Access::Read, &client, console)?;
+        let mut open = finish::open(&prepared, Access::Read, &client, console)?;
         let context = SearchContext {
             folder: &prepared.folder,
             own_region: own_region(&self.connect, &prepared, environment)?,
             region_fact: self.region_fact.as_deref(),
         };
-        let found = find(&prepared, &context, &mut job, &mut client, console).await?;
+        let found = find(&prepared, &context, &mut open, &mut client, console).await?;
         let begun = prepared.begun(&found, (&self.connect, &self.tasks), &client, environment);
         client.close().await;
         let missing = found.missing;
@@ -181,7 +181,7 @@ impl PlanArgs {
             let named = if self.verbose { usize::MAX } else { NAMED };
             console.print(&clean(&(text(&planned, named) + &missing.footer())))?;
         }
-        job::conclude_search(&job, found.shortfall, Ok(Verdict::Good), console)
+        job::conclude_search(&open.job, found.shortfall, Ok(Verdict::Good), console)
     }
 }
 

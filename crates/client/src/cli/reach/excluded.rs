@@ -10,8 +10,8 @@ use antiphon_wire::Identity;
 use super::{Purpose, Reach};
 use crate::client::{Client, ExchangeError};
 use crate::console::Console;
-use crate::playbook::some_nodes;
 use crate::reach::{Finding, about_routes};
+use crate::text::some_nodes;
 
 /// The maximum number of regions to name.
 const NAMED: usize = 20;

@@ -5,7 +5,7 @@ use antiphon_output::quoted;
 use crate::cli::{CommandError, Verdict};
 use crate::console::Console;
 use crate::missed::Shortfall;
-use crate::playbook::some_nodes;
+use crate::text::some_nodes;
 
 /// The maximum number of regions to name.
 const NAMED: usize = 20;

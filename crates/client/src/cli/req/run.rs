@@ -4,7 +4,7 @@ use antiphon_wire::{Filter, Identity};
 use serde_json::{Map, Value};
 
 use super::super::discovery::{Found, Way};
-use super::super::job::{Advice, Ending};
+use super::super::job::{Advice, Ending, OpenJob};
 use super::super::names::plain_names;
 use super::super::progress::call_with_bar;
 use super::super::{CommandError, Verdict, job};
@@ -14,7 +14,7 @@ use crate::config::Config;
 use crate::console::Console;
 use crate::ddl::{Action, AgentDdl, find};
 use crate::discovery::Wanted;
-use crate::job::{Access, Acting, Job, State, Work};
+use crate::job::{Access, Acting, State, Work};
 use crate::limit::Limit;
 use crate::reach::Audience;
 use crate::render::{self, Context, Show, Style};
@@ -81,13 +81,14 @@ impl ReqArgs {
             return found.reach.shortfall.conclude(result, console);
         }
         let way = self.discovery.way(&client.config, &client.sources, &plan.wanted, console)?;
-        let mut job =
+        let mut open =
             job::open(self.work(plan, &way, client).await?, Access::Append, client, console)?;
-        let mut found = if job.is_idle() {
+        let mut found = if open.job.is_idle() {
             Found::default()
         } else {
-            self.nodes(plan, way, &mut job, client, console).await?
+            self.nodes(plan, way, &mut open, client, console).await?
         };
+        let mut job = open.job;
         // The nodes of a region that is lost from here on have been asked, or are held back.
         let has_gap = found.has_gap();
         job.begin(&found.nodes, Acting::Action)?;
@@ -221,17 +222,17 @@ impl ReqArgs {
         &self,
         plan: &Plan,
         way: Way,
-        job: &mut Job,
+        open: &mut OpenJob,
         client: &mut Client,
         console: &mut Console,
     ) -> Result<Found, CommandError> {
-        let way = self.discovery.for_job(way, job, client, &plan.wanted).await?;
+        let way = self.discovery.for_job(way, &open.job, client, &plan.wanted).await?;
         let mut found = self.discovery.follow(way, client, &plan.wanted, console).await?;
         if !self.is_terse() {
             let (method, count) = (&found.method, found.nodes.len());
             console.say(&format!("Discovering nodes using the {method} method .... {count}"));
         }
-        job::select(job, &mut found, &mut Vec::new(), client, console)?;
+        job::select(open, &mut found, &mut Vec::new(), client, console)?;
         if let Some(limit) = plan.limit {
             found.nodes = limit.apply(found.nodes, self.batch.pick(client.config.limit_random));
         }

@@ -179,15 +179,16 @@ impl RunArgs {
             selection: job::selection_of_command(&wanted, &way, &self.batch, client).await?,
             inputs: json!([inputs.values, run.run_as, run.environment]),
         };
-        let mut job = job::open(work, Access::Append, client, console)?;
+        let mut open = job::open(work, Access::Append, client, console)?;
         let mut chosen = Chosen { wanted: &wanted, found: Found::default(), absent: Vec::new() };
         let Chosen { found, absent, .. } = &mut chosen;
-        if !job.is_idle() {
-            let way = self.discovery.for_job(way, &job, client, &wanted).await?;
+        if !open.job.is_idle() {
+            let way = self.discovery.for_job(way, &open.job, client, &wanted).await?;
             (*found, *absent) =
                 self.discovery.follow_to_answering(way, client, &wanted, console).await?;
-            job::select(&mut job, found, absent, client, console)?;
+            job::select(&mut open, found, absent, client, console)?;
         }
+        let mut job = open.job;
         if let Some(limit) = limit {
             let pick = self.batch.pick(client.config.limit_random);
             found.nodes = limit.apply(std::mem::take(&mut found.nodes), pick);

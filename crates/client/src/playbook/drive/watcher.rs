@@ -6,7 +6,7 @@ use antiphon_playbook::{AskId, Decision, Event, Name, News, Run};
 use tokio::sync::oneshot;
 
 use super::{DriveError, Driver, stopped};
-use crate::playbook::describe::some_nodes;
+use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a question.
 const NAMED: usize = 20;

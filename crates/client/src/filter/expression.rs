@@ -4,7 +4,7 @@
 mod syntax;
 mod token;
 
-use crate::filter::{check_regex, exact, parse_fact};
+use super::{check_regex, exact, parse_fact};
 use token::{Lexeme, Token};
 
 /// An expression that nodes cannot parse.
