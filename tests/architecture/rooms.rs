@@ -47,6 +47,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "ddl",
             "program",
             "missed",
+            "shortfall",
             "signer",
             "request",
             "regions",

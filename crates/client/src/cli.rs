@@ -6,6 +6,7 @@
 
 mod answering;
 mod discovery;
+mod end;
 mod error;
 mod facts;
 mod find;
@@ -23,12 +24,13 @@ mod reach;
 mod region;
 mod req;
 mod scope;
+mod session;
 mod tasks;
 
 use std::process::ExitCode;
 
 pub use discovery::DiscoveryArgs;
-pub use error::{CommandError, Verdict};
+pub use error::CommandError;
 pub use facts::FactsArgs;
 pub use find::FindArgs;
 pub use jobs::{JobArgs, JobDocument, JobsArgs, JobsCommand, JobsDocument, RetryArgs};
@@ -47,9 +49,12 @@ pub use tasks::{
     TasksDocument,
 };
 
+use antiphon_errors::Exit;
 use antiphon_wire::Filter;
 
+use self::error::public_result;
 use self::piped::Effect;
+use self::session::Session;
 use crate::client::Client;
 use crate::config::Profile;
 use crate::connect::connect;
@@ -57,6 +62,7 @@ use crate::console::Console;
 use crate::environment::Environment;
 use crate::memory::Memory;
 use crate::one_line;
+pub use crate::outcome::Verdict;
 use crate::render::Style;
 
 /// Connects, runs `work` with the client, disconnects and returns the exit code.
@@ -64,11 +70,11 @@ async fn with_client(
     options: &ConnectArgs,
     console: &mut Console,
     environment: &Environment,
-    work: impl AsyncFnOnce(&mut Client, &mut Console) -> Result<Verdict, CommandError>,
+    work: impl AsyncFnOnce(&mut Session<'_>) -> Result<Exit, CommandError>,
 ) -> ExitCode {
     let result = match client(options, console, environment).await {
         Ok(mut client) => {
-            let result = work(&mut client, console).await;
+            let result = work(&mut Session::new(&mut client, console)).await;
             client.close().await;
             result
         }
@@ -163,8 +169,8 @@ async fn prepare_action(
 }
 
 /// Prints the error, if there is one, and returns the exit code.
-fn conclude(result: Result<Verdict, CommandError>, console: &mut Console) -> ExitCode {
-    let code = result.map(Verdict::code).unwrap_or_else(|error| {
+fn conclude(result: Result<Exit, CommandError>, console: &mut Console) -> ExitCode {
+    let code = result.map(Exit::code).unwrap_or_else(|error| {
         if !error.is_quiet() {
             console.say(&format!("error: {}", one_line(&error)));
         }

@@ -2,7 +2,6 @@
 
 mod exchange;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,8 +49,6 @@ pub struct Client {
     pub(crate) memory: Memory,
     /// The request of the latest exchange, once it is published.
     pub(crate) last_sent: Option<Sent>,
-    /// The notes about regions that were printed, because a playbook looks for nodes several times.
-    pub(crate) notes: BTreeSet<String>,
     require_filter: bool,
     signer: Signer,
     pub(crate) connection: Connection,
@@ -93,7 +90,6 @@ impl Client {
             ask_gateways,
             memory: Memory::default(),
             last_sent: None,
-            notes: BTreeSet::new(),
             require_filter,
             signer,
             connection,

@@ -30,7 +30,7 @@ pub(crate) use header::Definition;
 use header::Header;
 pub(crate) use name::JobName;
 pub(crate) use open::{JobSettings, Work};
-pub(crate) use progress::{Attempt, Progress, Search, Standing};
+pub(crate) use progress::{Progress, Search, Standing};
 pub use record::NodeCounts;
 pub(crate) use record::State;
 use record::{NODES_MAX, Names, Record};

@@ -52,23 +52,6 @@ pub struct MissedInRegion {
     pub uncertain: bool,
 }
 
-/// The misses of a command, with the conditions for their report and for `--strict`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Shortfall {
-    pub(crate) missed: Missed,
-    /// True if the search was for all nodes, or for all with an agent.
-    pub(crate) is_for_all: bool,
-    /// True if the command has `--strict`.
-    pub(crate) is_strict: bool,
-    /// True if a region, a site or a gateway is missing, even if the user accepts that.
-    pub(crate) lacks_region: bool,
-    /// True if no gateway has reported on the region of some nodes.
-    pub(crate) is_unchecked: bool,
-    /// The value of `--allow-missing-regions` that would accept a partial result.
-    #[serde(skip)]
-    pub(crate) regions_to_allow: Option<String>,
-}
-
 impl Missed {
     pub(crate) fn of(judgement: &Judgement) -> Self {
         let mut unlisted_regions = judgement.unlisted();
@@ -135,6 +118,15 @@ impl Missed {
         });
     }
 
+    /// Adds the result of another search of the same command.
+    pub(crate) fn add(&mut self, other: Self) {
+        for (region, nodes) in other.nodes {
+            self.nodes.entry(region).or_default().add(nodes);
+        }
+        self.unlisted_regions.extend(other.unlisted_regions);
+        self.excluded_regions.extend(other.excluded_regions);
+    }
+
     /// Returns a line for each region, for people.
     pub(crate) fn lines(&self) -> Vec<String> {
         let named = self.nodes.iter().take(REGIONS_NAMED);
@@ -177,7 +169,7 @@ impl MissedInRegion {
         *self == Self::default()
     }
 
-    fn has_absent(&self) -> bool {
+    pub(crate) fn has_absent(&self) -> bool {
         !self.disconnected.is_empty() || !self.stopped.is_empty() || self.unnamed_disconnected > 0
     }
 
@@ -217,55 +209,5 @@ impl MissedInRegion {
                 .to_owned();
         }
         parts.join(", ")
-    }
-}
-
-impl Shortfall {
-    /// Returns the result of a search for all nodes, from the numbers that are not connected.
-    pub(crate) fn of_numbers(disconnected: &BTreeMap<String, u64>) -> Self {
-        let nodes = disconnected.iter().map(|(region, number)| {
-            let nodes =
-                MissedInRegion { unnamed_disconnected: *number, ..MissedInRegion::default() };
-            (region.clone(), nodes)
-        });
-        let missed = Missed { nodes: nodes.collect(), ..Missed::default() };
-        Self { missed, is_for_all: true, ..Self::default() }
-    }
-
-    /// Adds the result of another search of the same command.
-    pub(crate) fn add(&mut self, other: Self) {
-        self.is_for_all |= other.is_certain();
-        self.is_strict |= other.is_strict;
-        self.lacks_region |= other.lacks_region;
-        self.is_unchecked |= other.is_unchecked;
-        let Missed { nodes, unlisted_regions, excluded_regions } = other.missed;
-        for (region, nodes) in nodes {
-            self.missed.nodes.entry(region).or_default().add(nodes);
-        }
-        self.missed.unlisted_regions.extend(unlisted_regions);
-        self.missed.excluded_regions.extend(excluded_regions);
-    }
-
-    /// Returns true if missed nodes are reported even without a terminal, where any message makes cron
-    /// send mail.
-    pub(crate) fn must_report(&self) -> bool {
-        self.is_certain() || (self.is_strict && !self.missed.nodes.is_empty())
-    }
-
-    /// Returns true if a known node or a whole region was missed.
-    pub(crate) fn lacks_nodes(&self) -> bool {
-        !self.missed.nodes.is_empty() || self.lacks_region
-    }
-
-    /// Returns true if `--strict` does not accept the result.
-    pub(crate) fn fails_strict(&self) -> bool {
-        let lacks_list = self.is_unchecked || !self.missed.unlisted_regions.is_empty();
-        self.is_strict && (self.lacks_nodes() || lacks_list)
-    }
-
-    /// Returns true if a missed node was certainly meant. With a filter, it may not match. A silent one
-    /// may never accept this caller.
-    fn is_certain(&self) -> bool {
-        self.is_for_all && self.missed.nodes.values().any(MissedInRegion::has_absent)
     }
 }

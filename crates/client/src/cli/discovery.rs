@@ -18,7 +18,8 @@ use super::CommandError;
 use super::answering::answering;
 use super::job::Revisit;
 use super::options::seconds;
-use super::reach::Purpose;
+use super::reach::{Purpose, Reach};
+use crate::cli::session::Session;
 use crate::client::{Client, is_empty};
 use crate::config::Config;
 use crate::config::sources::{SourceSettings, command_line};
@@ -87,7 +88,7 @@ impl Way {
     ) -> Result<Found, CommandError> {
         let start = Instant::now();
         let named = self.named(wanted, console).await?.unwrap_or_default();
-        Ok(self.found(named, start, console))
+        Ok(self.found(named, Reach::default(), start, console))
     }
 
     async fn named(
@@ -103,7 +104,13 @@ impl Way {
     }
 
     /// Prints the problems of discovery as warnings, and returns the nodes.
-    fn found(self, discovered: Discovered, start: Instant, console: &mut Console) -> Found {
+    fn found(
+        self,
+        discovered: Discovered,
+        mut reach: Reach,
+        start: Instant,
+        console: &mut Console,
+    ) -> Found {
         for missing in &discovered.missing {
             console.warn(&format!(
                 "{missing}; its nodes are missing; --dm broadcast asks the nodes themselves"
@@ -111,7 +118,8 @@ impl Way {
         }
         print_warnings(&discovered, console);
         let Discovered { nodes, missing, .. } = discovered;
-        Found { method: self.method, nodes, missing, duration: start.elapsed(), ..Found::default() }
+        reach.shortfall.silent_sources = missing;
+        Found { method: self.method, nodes, reach, duration: start.elapsed(), ..Found::default() }
     }
 }
 
@@ -119,12 +127,11 @@ impl DiscoveryArgs {
     /// Finds the nodes that a user wants.
     pub(super) async fn nodes(
         &self,
-        client: &mut Client,
         wanted: &Wanted,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
-        let way = self.way(&client.config, &client.sources, wanted, console)?;
-        self.follow(way, client, wanted, console).await
+        let way = self.way_in(wanted, session)?;
+        self.follow(way, wanted, session).await
     }
 
     /// Restricts a way to the part of the fleet that a job still needs.
@@ -152,35 +159,42 @@ impl DiscoveryArgs {
     /// answer, and the names of the others.
     pub(super) async fn answering_nodes(
         &self,
-        client: &mut Client,
         wanted: &Wanted,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<(Found, Vec<Identity>), CommandError> {
-        let way = self.way(&client.config, &client.sources, wanted, console)?;
-        self.follow_to_answering(way, client, wanted, console).await
+        let way = self.way_in(wanted, session)?;
+        self.follow_to_answering(way, wanted, session).await
     }
 
     /// Does the same as [`Self::answering_nodes`] in a way that [`way`](Self::way) returned.
     pub(super) async fn follow_to_answering(
         &self,
         way: Way,
-        client: &mut Client,
         wanted: &Wanted,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<(Found, Vec<Identity>), CommandError> {
         let is_broadcast = way.source.is_none();
-        let mut found = self.follow(way, client, wanted, console).await?;
+        let mut found = self.follow(way, wanted, session).await?;
         if is_broadcast && literal_identities(&wanted.filter, &wanted.agent).is_none() {
             return Ok((found, Vec::new()));
         }
         let named = std::mem::take(&mut found.nodes);
-        let (here, silent) = answering(named, &wanted.collective, client, console).await?;
+        let (here, silent) = answering(named, &wanted.collective, session).await?;
         found.nodes = here;
         let names = silent.iter().map(Identity::as_str).collect();
-        let purpose = self.purpose(client, wanted);
-        found.explain_silence(names, purpose, client, console).await;
-        found.reach.leave_out_excluded(&mut found.nodes, purpose, client, console).await?;
+        let purpose = self.purpose(session.client, wanted);
+        found.explain_silence(names, purpose, session).await;
+        found.reach.leave_out_excluded(&mut found.nodes, purpose, session).await?;
         Ok((found, silent))
+    }
+
+    /// Returns the [`way`](Self::way) for the configuration of a session's client.
+    pub(super) fn way_in(
+        &self,
+        wanted: &Wanted,
+        Session { client, console, .. }: &mut Session<'_>,
+    ) -> Result<Way, CommandError> {
+        self.way(&client.config, &client.sources, wanted, console)
     }
 
     /// Returns the way in which nodes are found. A list of nodes takes precedence over all other

@@ -1,4 +1,4 @@
-//! Results and errors of commands, with their exit codes.
+//! The errors of commands, with their exit codes.
 
 use std::io;
 
@@ -12,46 +12,9 @@ use crate::discovery::{DiscoveryError, PuppetDbError};
 use crate::filter::{FactFilterError, FilterError};
 use crate::job::JobError;
 use crate::limit::LimitError;
-use crate::results::Stats;
+use crate::outcome::Verdict;
 use crate::rpc::CallError;
 use crate::tasks::{ServerError, SourceError, TaskError, TaskId};
-
-/// The result of a command, which determines the exit code.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
-    /// Everything succeeded.
-    Good,
-    /// Some nodes failed or did not answer, or the request could not be delivered.
-    Partial,
-    /// No node answered.
-    Nobody,
-    /// The usage was wrong, or a file is invalid.
-    Usage,
-}
-
-impl Verdict {
-    /// Returns the exit code.
-    pub fn code(self) -> u8 {
-        let exit = match self {
-            Self::Good => Exit::Good,
-            Self::Partial => Exit::Problem,
-            Self::Nobody => Exit::Unanswered,
-            Self::Usage => Exit::Usage,
-        };
-        exit.code()
-    }
-
-    /// Returns the verdict for an RPC request.
-    pub fn of(stats: &Stats) -> Self {
-        if stats.responses() == 0 {
-            Self::Nobody
-        } else if stats.failed > 0 || !stats.no_responses.is_empty() {
-            Self::Partial
-        } else {
-            Self::Good
-        }
-    }
-}
 
 /// The reason why a command failed. The message fits on one line and names the file, key or option.
 #[derive(Debug, thiserror::Error)]
@@ -296,10 +259,19 @@ impl CommandError {
         }
     }
 
-    /// Returns true for an error that is not printed: the program that reads our output has closed the
-    /// pipe, or the command has reported its misses already.
+    /// Returns true if the program that reads the results has closed the pipe, which needs no message.
     pub(super) fn is_quiet(&self) -> bool {
-        matches!(self, Self::Unfinished)
-            || matches!(self, Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
+        matches!(self, Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
+    }
+}
+
+/// Returns the exit code of a command as public functions do. [`Verdict`] has no variant for exit code 1.
+pub(super) fn public_result(exit: Exit) -> Result<Verdict, CommandError> {
+    match exit {
+        Exit::Good => Ok(Verdict::Good),
+        Exit::Warning => Err(CommandError::Unfinished),
+        Exit::Problem => Ok(Verdict::Partial),
+        Exit::Unanswered => Ok(Verdict::Nobody),
+        Exit::Usage => Ok(Verdict::Usage),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use antiphon_errors::Exit;
 use clap::Args;
 use serde_json::{Map, Value};
 
@@ -9,8 +10,9 @@ use super::discovery::Found;
 use super::progress::call_with_bar;
 use super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude, prepare,
-    with_client,
+    public_result, with_client,
 };
+use crate::cli::session::Session;
 use crate::client::Client;
 use crate::console::Console;
 use crate::ddl::find;
@@ -58,8 +60,7 @@ impl FactsArgs {
         if let Err(error) = prepare(&mut self.discovery, filter, console, environment).await {
             return conclude(Err(error), console);
         }
-        let work =
-            async |client: &mut Client, console: &mut Console| self.facts(client, console).await;
+        let work = async |session: &mut Session<'_>| self.in_session(session).await;
         with_client(&self.connect, console, environment, work).await
     }
 
@@ -73,10 +74,14 @@ impl FactsArgs {
         client: &mut Client,
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
-        let (results, found) = self.gather(client, console).await?;
+        public_result(self.in_session(&mut Session::new(client, console)).await?)
+    }
+
+    async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
+        let (results, found) = self.gather(session).await?;
+        let console = &mut *session.console;
         if results.stats.responses() == 0 {
-            found.reach.shortfall.report(console);
-            return Err(found.reach.empty_result(CommandError::NoResponses));
+            return Err(found.fail(CommandError::NoResponses, console));
         }
         for reply in results.replies.iter().filter(|reply| !reply.status.is_ok()) {
             console.warn(&format!("{} failed: {}", reply.sender, reply.message));
@@ -89,24 +94,21 @@ impl FactsArgs {
             let report = facts_text(&self.fact, &counts, nodes, self.reverse);
             let render = if self.verbose { verbose_footer } else { footer };
             let footer = render(&results.stats, console.style);
-            console.print(&format!("{report}{footer}{}", found.lacks().footer()))?;
+            console
+                .print(&format!("{report}{footer}{}", found.reach.shortfall.missing().footer()))?;
         }
-        found.reach.shortfall.conclude(Ok(found.verdict(Verdict::of(&results.stats))), console)
+        Ok(found.end(Verdict::of(&results.stats), console))
     }
 
-    async fn gather(
-        &self,
-        client: &mut Client,
-        console: &mut Console,
-    ) -> Result<(Results, Found), CommandError> {
-        let wanted = self.filter.wanted_for(AGENT, ACTION, &client.config)?;
-        let mut found = self.discovery.nodes(client, &wanted, console).await?;
+    async fn gather(&self, session: &mut Session<'_>) -> Result<(Results, Found), CommandError> {
+        let wanted = self.filter.wanted_for(AGENT, ACTION, &session.client.config)?;
+        let mut found = self.discovery.nodes(&wanted, session).await?;
         if found.nodes.is_empty() {
-            found.reach.shortfall.report(console);
-            return Err(found.no_nodes());
+            return Err(found.fail(CommandError::NoNodes, session.console));
         }
         let ddl = find(AGENT, &[])?;
-        let listen = self.discovery.discovery_timeout.unwrap_or(client.config.discovery_timeout);
+        let listen =
+            self.discovery.discovery_timeout.unwrap_or(session.client.config.discovery_timeout);
         let request = Call {
             ddl: &ddl,
             action: ACTION,
@@ -117,11 +119,11 @@ impl FactsArgs {
             timeout: listen.saturating_add(ddl.timeout()),
         };
         let bar = !self.format.is_document();
-        let mut results = call_with_bar(client, &request, bar, console).await?;
+        let mut results = call_with_bar(session.client, &request, bar, session.console).await?;
         results.stats.discover_time = found.duration;
         let silent = results.stats.no_responses.iter().map(String::as_str).collect();
         found
-            .explain_silence(silent, self.discovery.purpose(client, &wanted), client, console)
+            .explain_silence(silent, self.discovery.purpose(session.client, &wanted), session)
             .await;
         Ok((results, found))
     }

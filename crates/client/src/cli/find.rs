@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use antiphon_errors::Exit;
 use antiphon_wire::Identity;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
@@ -11,15 +12,17 @@ use super::job::OpenJob;
 use super::names::{leave_out, plain_names};
 use super::options::Format;
 use super::region::{self, LOCAL};
+use super::session::Session;
 use super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude, connected,
-    job, prepare, profile, with_client,
+    end, job, prepare, profile, public_result, with_client,
 };
 use crate::client::Client;
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::job::JobSettings;
+use crate::job::{Job, JobSettings};
 use crate::openbolt::{Alias, Groups, Transport};
+use crate::outcome::JobUse;
 
 /// The agent that discovery asks for, as in Choria. Every node has it.
 const AGENT: &str = "rpcutil";
@@ -67,9 +70,8 @@ impl FindArgs {
             return conclude(Err(error), console);
         }
         if self.is_inventory() {
-            let work = async |client: &mut Client, console: &mut Console| {
-                self.inventory(client, console, environment).await
-            };
+            let work =
+                async |session: &mut Session<'_>| self.print_inventory(session, environment).await;
             return with_client(&self.connect, console, environment, work).await;
         }
         let result = self.begin(console, environment).await;
@@ -81,7 +83,7 @@ impl FindArgs {
         &self,
         console: &mut Console,
         environment: &Environment,
-    ) -> Result<Verdict, CommandError> {
+    ) -> Result<Exit, CommandError> {
         let profile = profile(&self.connect, console, environment)?;
         let wanted = self.filter.wanted(AGENT, &profile.config)?;
         let open = job::open_for_search(Some(&JobSettings::of(environment)), console)?;
@@ -93,7 +95,8 @@ impl FindArgs {
             false => way.look_up(&wanted, console).await,
             true => {
                 let mut client = connected(profile, &self.connect, console, environment).await?;
-                let found = self.discovery.follow(way, &mut client, &wanted, console).await;
+                let session = &mut Session::new(&mut client, console);
+                let found = self.discovery.follow(way, &wanted, session).await;
                 client.close().await;
                 found
             }
@@ -117,11 +120,19 @@ impl FindArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Verdict, CommandError> {
-        let wanted = self.filter.wanted(AGENT, &client.config)?;
-        let configured = self.connect.configured_region(&client.config, environment)?;
-        let mut open = job::open_for_search(client.job_settings.as_ref(), console)?;
-        let (mut found, mut silent) =
-            self.discovery.answering_nodes(client, &wanted, console).await?;
+        public_result(self.print_inventory(&mut Session::new(client, console), environment).await?)
+    }
+
+    async fn print_inventory(
+        &self,
+        session: &mut Session<'_>,
+        environment: &Environment,
+    ) -> Result<Exit, CommandError> {
+        let wanted = self.filter.wanted(AGENT, &session.client.config)?;
+        let configured = self.connect.configured_region(&session.client.config, environment)?;
+        let mut open = job::open_for_search(session.client.job_settings.as_ref(), session.console)?;
+        let (mut found, mut silent) = self.discovery.answering_nodes(&wanted, session).await?;
+        let Session { client, console, .. } = session;
         let has_none = found.nodes.is_empty();
         job::leave_out(&mut open, &mut found.nodes, &mut silent)?;
         let learned = if configured.is_none() { region::of_gateways(client).await } else { None };
@@ -138,16 +149,15 @@ impl FindArgs {
         let groups =
             Groups::new(names.map(|node| (client.region(node).unwrap_or(&own), node)), alias);
         let transport = Transport::new(client, &wanted.collective, environment);
-        console.print(&groups.inventory(&transport, &found.lacks()))?;
+        console.print(&groups.inventory(&transport, &found.reach.shortfall.missing()))?;
         transport.warnings.iter().for_each(|warning| console.warn(warning));
         for node in &silent {
             console.warn(&format!("left out {node}, which does not answer; check it and its name"));
         }
         let verdict = if silent.is_empty() { Verdict::Good } else { Verdict::Partial };
         let reason = "which OpenBolt would not take for the name of a node";
-        let verdict = leave_out(&groups.left_out, reason, found.verdict(verdict), console);
-        let result = if has_none { Err(found.no_nodes()) } else { Ok(verdict) };
-        job::conclude_search(&open.job, found.reach.shortfall, result, console)
+        let verdict = leave_out(&groups.left_out, reason, verdict, console);
+        end_search((!has_none).then_some(verdict), found, &open.job, console)
     }
 
     /// Runs the command with an existing client.
@@ -161,8 +171,8 @@ impl FindArgs {
     ) -> Result<Verdict, CommandError> {
         let wanted = self.filter.wanted(AGENT, &client.config)?;
         let open = job::open_for_search(client.job_settings.as_ref(), console)?;
-        let found = self.discovery.nodes(client, &wanted, console).await?;
-        self.print(found, open, console)
+        let found = self.discovery.nodes(&wanted, &mut Session::new(client, console)).await?;
+        public_result(self.print(found, open, console)?)
     }
 
     fn print(
@@ -170,11 +180,11 @@ impl FindArgs {
         mut found: Found,
         mut open: OpenJob,
         console: &mut Console,
-    ) -> Result<Verdict, CommandError> {
+    ) -> Result<Exit, CommandError> {
         let has_none = found.nodes.is_empty();
         job::leave_out(&mut open, &mut found.nodes, &mut Vec::new())?;
         let nodes = &found.nodes;
-        let mut verdict = found.verdict(Verdict::Good);
+        let mut verdict = Verdict::Good;
         if self.format.is_document() {
             console.print(&self.format.write(nodes, 2))?;
         } else {
@@ -189,7 +199,22 @@ impl FindArgs {
                 "Discovered {count} nodes using the {method} method in {seconds:.2} seconds"
             ));
         }
-        let result = if has_none { Err(found.no_nodes()) } else { Ok(verdict) };
-        job::conclude_search(&open.job, found.reach.shortfall, result, console)
+        end_search((!has_none).then_some(verdict), found, &open.job, console)
+    }
+}
+
+/// Ends the command. There is no verdict if it has found no node.
+fn end_search(
+    verdict: Option<Verdict>,
+    found: Found,
+    job: &Job,
+    console: &mut Console,
+) -> Result<Exit, CommandError> {
+    let mut shortfall = found.reach.shortfall;
+    job.narrow(&mut shortfall.missed);
+    let job = JobUse::Exceptions(job);
+    match verdict {
+        Some(verdict) => Ok(end::with_result(verdict, &shortfall, job, console)),
+        None => Err(end::without_nodes(CommandError::NoNodes, &shortfall, job, console)),
     }
 }

@@ -1,6 +1,5 @@
 //! The options `--job` and `--except`: opens the job of a command, and chooses its nodes.
 
-mod end;
 mod revisit;
 mod selection;
 
@@ -12,19 +11,21 @@ use antiphon_output::human;
 use antiphon_text::read_text;
 use antiphon_wire::Identity;
 
-pub(super) use end::{Advice, Ending, conclude, conclude_search};
 pub(super) use revisit::Revisit;
 pub(super) use selection::{selection, selection_of_command};
 
 use super::CommandError;
 use super::discovery::Found;
 use super::reach::Reach;
+use crate::cli::session::Session;
 use crate::client::Client;
 use crate::console::Console;
 use crate::discovery::{DiscoveryError, Excluded, ListFormat, OwnEntries, near_matches};
 use crate::job::{
     Access, Coverage, Job, JobName, JobSettings, Kind, Search, State, Work, date, is_stored, now_ms,
 };
+use crate::limit::Limit;
+use crate::outcome::Offer;
 use crate::text::some_nodes;
 
 pub(super) const EXCEPT: &str = "--except";
@@ -50,23 +51,22 @@ struct Exceptions<'a> {
 pub(super) fn open(
     work: Work,
     access: Access,
-    client: &Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<OpenJob, CommandError> {
-    let Some(settings) = &client.job_settings else {
+    let Some(settings) = &session.client.job_settings else {
         return Ok(OpenJob { job: Job::unnamed(work), ..OpenJob::default() });
     };
-    let exceptions = Exceptions::read(settings, console)?;
+    let exceptions = Exceptions::read(settings, session.console)?;
     let job = match (&settings.name, exceptions.stored) {
         (Some(_), Some(path)) => {
             let problem = format!("{} is the file of a job, but {JOB} names one", path.display());
             return Err(CommandError::Option { option: EXCEPT, problem });
         }
-        (Some(name), None) => open_named(&name.parse()?, &work, settings, console)?,
+        (Some(name), None) => open_named(&name.parse()?, &work, settings, session.console)?,
         (None, Some(path)) => {
             let (job, has_other_inputs) = Job::continued(path, &work, access, settings)?;
             if has_other_inputs {
-                console
+                session.console
                     .warn(&format!("{EXCEPT} {}: the job began with other inputs; check that this is the right file", path.display()));
             }
             job
@@ -182,17 +182,18 @@ pub(super) fn add_search<'a>(
     job: &mut Job,
     nodes: impl Iterator<Item = &'a Identity>,
     reach: &mut Reach,
-    client: &Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<(), CommandError> {
     let Reach { coverage, shortfall, unmeant, .. } = reach;
     let scope = &job.progress().scope;
     let may_fix_regions = job.is_named() && !scope.is_empty() && *coverage != Coverage::Unknown;
     if may_fix_regions && let Some(cause) = shortfall.lack_of_lists(|region| scope.contains(region))
     {
-        console.say(&format!("note: {cause}, so the job may finish without nodes that are down"));
+        session
+            .console
+            .say(&format!("note: {cause}, so the job may finish without nodes that are down"));
     }
-    let nodes = nodes.map(|node| (node, client.region(node.as_str()))).collect();
+    let nodes = nodes.map(|node| (node, session.client.region(node.as_str()))).collect();
     job.add_search(&Search { nodes, missed: &shortfall.missed, coverage })?;
     job.settle(unmeant)?;
     job.narrow(&mut shortfall.missed);
@@ -218,16 +219,14 @@ pub(super) fn select(
     open: &mut OpenJob,
     found: &mut Found,
     absent: &mut Vec<Identity>,
-    client: &Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<(), CommandError> {
     let job = &mut open.job;
-    add_search(job, found.nodes.iter().chain(&*absent), &mut found.reach, client, console)?;
+    add_search(job, found.nodes.iter().chain(&*absent), &mut found.reach, session)?;
     if found.nodes.is_empty() && absent.is_empty() && (!job.is_named() || discard_if_void(job)) {
-        found.reach.shortfall.report(console);
-        return Err(found.no_nodes());
+        return Err(found.fail(CommandError::NoNodes, session.console));
     }
-    leave_out(open, &mut found.nodes, absent)?.report(client, console);
+    leave_out(open, &mut found.nodes, absent)?.report(session);
     Ok(())
 }
 
@@ -285,9 +284,9 @@ pub(super) struct LeftOut {
 
 impl LeftOut {
     /// Prints the effect, if the command has an option that leaves out nodes.
-    pub(super) fn report(&self, client: &Client, console: &mut Console) {
+    pub(super) fn report(&self, session: &mut Session<'_>) {
         let has_effect = |option: &&str| *option == EXCEPT || !self.nodes.is_empty();
-        let Some(option) = given_option(client).filter(has_effect) else { return };
+        let Some(option) = given_option(session.client).filter(has_effect) else { return };
         if self.nodes.is_empty() && self.remaining == 0 {
             return;
         }
@@ -299,7 +298,16 @@ impl LeftOut {
         if !self.unmatched.is_empty() {
             text.push_str(&format!("; listed, but not among them: {}", self.unmatched));
         }
-        console.say(&text);
+        session.console.say(&text);
+    }
+}
+
+/// Returns the need to print the option that finishes the job of `req` or `tasks run`.
+pub(super) fn offer(limit: Option<Limit>, has_gap: bool) -> Offer {
+    match limit {
+        Some(_) => Offer::Never,
+        None if has_gap => Offer::Always,
+        None => Offer::IfWatched,
     }
 }
 

@@ -71,7 +71,7 @@ impl JobsArgs {
     /// Runs the command.
     pub fn run(self, console: &mut Console, environment: &Environment) -> ExitCode {
         let result = self.jobs(console, environment);
-        conclude(result, console)
+        conclude(result.map(Verdict::exit), console)
     }
 
     /// Runs the command, and returns its result.

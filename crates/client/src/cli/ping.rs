@@ -4,6 +4,7 @@ use std::future::Future;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use antiphon_errors::Exit;
 use clap::Args;
 use tokio::time::Instant;
 
@@ -12,15 +13,18 @@ use super::options::seconds;
 use super::reach::{Purpose, Reach};
 use super::{
     CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, PingedNodes, Verdict,
-    conclude, with_client,
+    conclude, end, public_result, with_client,
 };
+use crate::cli::session::Session;
 use crate::client::Client;
 use crate::console::Console;
 use crate::discovery::{Continue, Pong, WINDOW};
 use crate::environment::Environment;
 use crate::fabric::{Missing, MissingRegion};
+use crate::outcome::JobUse;
 use crate::reach::{Finding, NO_NODE_ANSWERED, Search, SearchEvent, Searched, search};
 use crate::render::{Context, PingAnswer, PingOutcome, ping_document, ping_line, ping_summary};
+use crate::shortfall::Shortfall;
 use crate::text::{clean_line, is_plain_name};
 
 /// Options of `antiphon ping`.
@@ -81,35 +85,31 @@ impl PingArgs {
             return conclude(Err(error), console);
         }
         self.filter.warn_of_empty_condition(console);
-        let work = async |client: &mut Client, console: &mut Console| {
-            let (outcome, mut reach) = self.collect_all(client, console, start).await?;
+        let work = async |session: &mut Session<'_>| {
+            let (outcome, reach) = self.collect_all(session, start).await?;
+            let Session { client, console, .. } = session;
             let asked_all = self.expect.is_none()
                 && !client.stop.is_cancelled()
                 && client.config.federations.is_empty()
                 && self.filter.filter(None)?.is_empty();
             if outcome.answers.is_empty() || !asked_all {
-                return self.conclude(&outcome, &reach, console);
+                return self.conclude(&outcome, &reach.shortfall, &[], console);
             }
             let region = |answer: &PingAnswer| client.region(&answer.sender).map(str::to_owned);
             let senders = outcome.answers.iter().map(region).collect();
             let collective = client.config.collective(self.filter.target.as_deref())?;
             // Gateways that answer on the broker report which regions have nodes.
-            if reach.is_predicted {
-                let mut expected = expected.await;
-                let own = self.connect.configured_region(&client.config, environment);
-                expected.nearest = own.ok().flatten().unwrap_or(expected.nearest);
-                reach.missing.add(without_answers(&expected.missing(&collective, &senders)));
+            let mut expected =
+                if reach.is_predicted { expected.await } else { ExpectedRegions::default() };
+            let own = self.connect.configured_region(&client.config, environment);
+            expected.nearest = own.ok().flatten().unwrap_or(expected.nearest);
+            let silent = expected.missing(&collective, &senders);
+            let exit = self.conclude(&outcome, &reach.shortfall, &silent, console)?;
+            // The lines of `--strict` have explained this exit code.
+            if exit == Exit::Warning {
+                return Ok(exit);
             }
-            let verdict = self.conclude(&outcome, &reach, console)?;
-            let silent = reach.missing.regions.iter().filter(|missing| !missing.is_in_doubt);
-            let silent: Vec<_> = silent.map(|missing| missing.region.as_str()).collect();
-            if !silent.is_empty() {
-                let regions = if silent.len() == 1 { "region" } else { "regions" };
-                let silent = silent.join(", ");
-                console.say(&format!(
-                    "no node of {regions} {silent} answered: ask an operator to run antiphon check"
-                ));
-            }
+            advise_on_silent_regions(&with_silent(&reach.shortfall, &silent), console);
             let timeout = self.timeout.unwrap_or(client.config.discovery_timeout);
             let last = outcome.answers.iter().map(|answer| answer.delay).max();
             let cut_off = last.is_some_and(|last| last + WINDOW >= timeout);
@@ -117,7 +117,7 @@ impl PingArgs {
             if let Some(text) = explain(PingedNodes { collective, answered, cut_off }).await {
                 console.say(&text);
             }
-            Ok(verdict)
+            Ok(exit)
         };
         with_client(&self.connect, console, environment, work).await
     }
@@ -132,23 +132,22 @@ impl PingArgs {
         console: &mut Console,
         start: Instant,
     ) -> Result<Verdict, CommandError> {
-        let (outcome, reach) = self.collect_all(client, console, start).await?;
-        self.conclude(&outcome, &reach, console)
+        let (outcome, reach) = self.collect_all(&mut Session::new(client, console), start).await?;
+        public_result(self.conclude(&outcome, &reach.shortfall, &[], console)?)
     }
 
     /// Pings the nodes, and finds out which regions were not reached, unless all nodes that the user
     /// expects have answered.
     async fn collect_all(
         &self,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
         start: Instant,
     ) -> Result<(PingOutcome, Reach), CommandError> {
-        let collective = &client.config.collective(self.filter.target.as_deref())?;
-        let timeout = self.timeout.unwrap_or(client.config.discovery_timeout);
+        let collective = &session.client.config.collective(self.filter.target.as_deref())?;
+        let timeout = self.timeout.unwrap_or(session.client.config.discovery_timeout);
         let purpose = Purpose { collective, action: None, timeout };
         let filter = &self.filter.filter(None)?;
-        let intent = purpose.intent(client);
+        let intent = purpose.intent(session.client);
         let wanted = Search {
             collective,
             filter,
@@ -156,21 +155,21 @@ impl PingArgs {
             intent,
             timeout,
             window: false,
-            thoroughness: client.thoroughness(),
+            thoroughness: session.client.thoroughness(),
         };
-        let (outcome, finding) = self.collect(&wanted, client, console, start).await?;
+        let (outcome, finding) = self.collect(&wanted, session, start).await?;
         let answered: Vec<_> =
             outcome.answers.iter().map(|answer| answer.sender.as_str()).collect();
         let is_silent =
             |name: &&String| !name.starts_with('/') && !answered.contains(&name.as_str());
         let lacking: Vec<_> = filter.identity.iter().filter(is_silent).collect();
-        let mut reach = Reach::of_search(finding, purpose, &answered, client, console).await;
+        let mut reach = Reach::of_search(finding, purpose, &answered, session).await;
         reach.narrow(filter, None);
         // An interrupted ping has not been compared with any list.
-        reach.shortfall.is_unchecked |= client.stop.is_cancelled();
-        reach.needs_away = !lacking.is_empty();
-        for name in lacking.into_iter().filter(|_| !reach.missing.away.is_empty()) {
-            console.warn(&format!(
+        reach.shortfall.is_unchecked |= session.client.stop.is_cancelled();
+        reach.shortfall.needs_away = !lacking.is_empty();
+        for name in lacking.into_iter().filter(|_| !reach.shortfall.regions().away.is_empty()) {
+            session.console.warn(&format!(
                 "{name} did not answer, and may be in a site that is away; try again later"
             ));
         }
@@ -181,19 +180,18 @@ impl PingArgs {
     async fn collect(
         &self,
         wanted: &Search<'_>,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
         start: Instant,
     ) -> Result<(PingOutcome, Finding), CommandError> {
         let mut answers = Vec::new();
         let mut printed = Ok(());
-        let Searched { published, finding } = search(client, wanted, &mut |event| {
+        let Searched { published, finding } = search(session.client, wanted, &mut |event| {
             match event {
-                SearchEvent::Notice(notice) => console.say(&notice),
-                SearchEvent::Pong(Pong::Trouble(trouble)) => console.warn(&trouble),
+                SearchEvent::Notice(notice) => session.console.say(&notice),
+                SearchEvent::Pong(Pong::Trouble(trouble)) => session.console.warn(&trouble),
                 SearchEvent::Pong(Pong::Answer { sender, delay }) => {
                     let answer = PingAnswer { sender: clean_line(&sender).into_owned(), delay };
-                    printed = self.show(&answer, console);
+                    printed = self.show(&answer, session.console);
                     answers.push(answer);
                 }
             }
@@ -216,17 +214,20 @@ impl PingArgs {
         }
     }
 
+    /// Prints the summary, and ends the command. `silent` has the expected regions without any answer.
     fn conclude(
         &self,
         outcome: &PingOutcome,
-        reach: &Reach,
+        shortfall: &Shortfall,
+        silent: &[&str],
         console: &mut Console,
-    ) -> Result<Verdict, CommandError> {
-        let is_short = self.expect.is_some_and(|expected| outcome.answers.len() < expected);
-        let mut verdict = if is_short { Verdict::Partial } else { reach.verdict(Verdict::Good) };
+    ) -> Result<Exit, CommandError> {
+        let is_short = self.expect.is_some_and(|expected| outcome.answers.len() < expected)
+            || silent.iter().any(|region| !shortfall.allows(region));
+        let mut verdict = if is_short { Verdict::Partial } else { Verdict::Good };
         if self.format.is_document() {
-            let missed = reach.shortfall.missed.clone();
-            let context = Context { missing: reach.missing.clone(), missed, job: None };
+            let missed = shortfall.missed.clone();
+            let context = Context { missing: with_silent(shortfall, silent), missed, job: None };
             console.print(&self.format.write(&ping_document(outcome, context), 3))?;
         } else if self.names {
             let names = outcome.answers.iter().map(|answer| answer.sender.as_str());
@@ -235,15 +236,29 @@ impl PingArgs {
             console.print(&ping_summary(outcome))?;
         }
         if outcome.answers.is_empty() {
-            reach.shortfall.report(console);
-            return Err(reach.empty_result(CommandError::NoResponses));
+            let error = CommandError::NoResponses;
+            return Err(end::without_nodes(error, shortfall, JobUse::None, console));
         }
-        reach.shortfall.conclude(Ok(verdict), console)
+        Ok(end::with_result(verdict, shortfall, JobUse::None, console))
     }
 }
 
-/// Returns the entries for regions that were reached, but whose nodes did not answer.
-fn without_answers(regions: &[&str]) -> Missing {
-    let missing = |region: &&str| MissingRegion::new(region, NO_NODE_ANSWERED);
-    Missing { regions: regions.iter().map(missing).collect(), ..Missing::default() }
+/// Returns the missing regions, with those that were reached, but whose nodes did not answer.
+fn with_silent(shortfall: &Shortfall, silent: &[&str]) -> Missing {
+    let mut missing = shortfall.missing();
+    let regions = silent.iter().map(|region| MissingRegion::new(region, NO_NODE_ANSWERED));
+    missing.add(Missing { regions: regions.collect(), ..Missing::default() });
+    missing
+}
+
+fn advise_on_silent_regions(missing: &Missing, console: &mut Console) {
+    let silent = missing.regions.iter().filter(|missing| !missing.is_in_doubt);
+    let silent: Vec<_> = silent.map(|missing| missing.region.as_str()).collect();
+    if !silent.is_empty() {
+        let regions = if silent.len() == 1 { "region" } else { "regions" };
+        let silent = silent.join(", ");
+        console.say(&format!(
+            "no node of {regions} {silent} answered: ask an operator to run antiphon check"
+        ));
+    }
 }

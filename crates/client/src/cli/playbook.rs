@@ -18,6 +18,7 @@ mod virtual_fleet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use antiphon_errors::Exit;
 use antiphon_text::read_sound_text;
 use clap::{Args, Subcommand};
 
@@ -63,26 +64,26 @@ impl PlaybookCommand {
     /// Runs the command.
     pub async fn run(self, console: &mut Console, environment: &Environment) -> ExitCode {
         let result = match self {
-            Self::Check(args) => args.check(console, environment),
+            Self::Check(args) => args.check(console, environment).map(Verdict::exit),
             Self::Plan(args) => Box::pin(args.plan(console, environment)).await,
             Self::Run(args) => Box::pin(args.begin(console, environment)).await,
             Self::Resume(args) => Box::pin(args.resume(console, environment)).await,
             Self::Undo(args) => Box::pin(args.undo(console, environment)).await,
             Self::Stop(args) => args.stop(console, environment),
-            Self::List(args) => args.list(console, environment),
-            Self::Show(args) => args.show(console, environment),
+            Self::List(args) => args.list(console, environment).map(Verdict::exit),
+            Self::Show(args) => args.show(console, environment).map(Verdict::exit),
         };
         end(result, console)
     }
 }
 
 /// Prints the error, if there is one, and returns the exit code.
-fn end(result: Result<Verdict, PlaybookError>, console: &mut Console) -> ExitCode {
-    let code = result.map(Verdict::code).unwrap_or_else(|error| {
+fn end(result: Result<Exit, PlaybookError>, console: &mut Console) -> ExitCode {
+    let code = result.map(Exit::code).unwrap_or_else(|error| {
         if !error.is_quiet() {
             error.lines().iter().for_each(|line| console.say(line));
         }
-        error.code()
+        error.verdict().code()
     });
     ExitCode::from(code)
 }

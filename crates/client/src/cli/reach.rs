@@ -1,26 +1,24 @@
-//! Reports the regions that a command did not reach, and decides whether the user accepts that.
+//! Turns the gateways' judgement into the gaps of a command, and warns of each missing region.
 
 mod coverage;
 mod excluded;
 mod fallback;
-mod shortfall;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use antiphon_reach::{ALL_REGIONS, allows};
+use antiphon_reach::allows;
 use antiphon_wire::reach::Intent;
 use antiphon_wire::{Collective, Filter, Identity};
 
-use super::{CommandError, Verdict};
+use crate::cli::session::Session;
 use crate::client::Client;
-use crate::console::Console;
 use crate::error::one_line;
-use crate::fabric::{Missing, away_line};
+use crate::fabric::away_line;
 use crate::job::Coverage;
-use crate::missed::{Missed, Shortfall};
+use crate::missed::Missed;
 use crate::reach::{Audience, Finding, Judgement, about_last_request};
-use crate::text::clean_line;
+use crate::shortfall::Shortfall;
 
 /// The request whose way to other regions is examined.
 #[derive(Clone, Copy, Debug)]
@@ -42,10 +40,9 @@ impl Purpose<'_> {
     }
 }
 
-/// The regions that a command did not reach.
+/// The result of a command's questions to the gateways.
 #[derive(Debug, Default)]
 pub(super) struct Reach {
-    pub(super) missing: Missing,
     pub(super) shortfall: Shortfall,
     /// The nodes that are alive, but do not match or are behind an export rule.
     pub(super) unmeant: BTreeSet<String>,
@@ -53,9 +50,6 @@ pub(super) struct Reach {
     pub(super) excluded: Option<BTreeSet<String>>,
     /// The part of the fleet that the search has seen, whatever its filter.
     pub(super) coverage: Coverage,
-    allowed: Vec<String>,
-    /// True if sites that are away count as missing, because a node that the user named may be in one.
-    pub(super) needs_away: bool,
     /// True if routes had to count instead of receipts.
     pub(super) is_predicted: bool,
 }
@@ -67,24 +61,23 @@ impl Reach {
         finding: Finding,
         purpose: Purpose<'_>,
         answered: &[&str],
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Self {
         let mut reach = Self::default();
-        reach.shortfall.is_strict = client.is_strict;
+        reach.shortfall.is_strict = session.client.is_strict;
         if matches!(finding, Finding::Unneeded) {
             return reach;
         }
-        let judgement = judgement_of(finding, purpose, answered, client).await;
+        let judgement = judgement_of(finding, purpose, answered, session.client).await;
         // Gateways report no region if they only observe the collective, or do not export it.
         let lacks_own_region = judgement.local_regions().is_empty()
-            && answered.iter().any(|node| client.region(node).is_none());
+            && answered.iter().any(|node| session.client.region(node).is_none());
         reach.shortfall.is_unchecked = judgement.open_regions().is_empty() || lacks_own_region;
         reach.shortfall.missed = Missed::of(&judgement);
         reach.coverage = coverage::of(&judgement, &reach.shortfall.missed);
         reach.unmeant = judgement.unmatched().clone();
         reach.excluded = Some(judgement.excluded_regions());
-        reach.add(judgement, client, console);
+        reach.add(judgement, session);
         reach
     }
 
@@ -105,10 +98,9 @@ impl Reach {
         &mut self,
         finding: Finding,
         purpose: Purpose<'_>,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) {
-        self.add(judgement_of(finding, purpose, &[], client).await, client, console);
+        self.add(judgement_of(finding, purpose, &[], session.client).await, session);
     }
 
     /// Adds the regions that did not get the client's last request, and prints a warning for each.
@@ -116,99 +108,53 @@ impl Reach {
         &mut self,
         audience: Audience,
         purpose: Purpose<'_>,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) {
-        let intent = purpose.intent(client);
-        match about_last_request(client, intent, audience).await {
+        let intent = purpose.intent(session.client);
+        match about_last_request(session.client, intent, audience).await {
             // The routes have not become better evidence since the search.
             Ok(Finding::Unanswered(_)) if self.is_predicted => {}
-            Ok(finding) => self.add_finding(finding, purpose, client, console).await,
+            Ok(finding) => self.add_finding(finding, purpose, session).await,
             // Nodes may have acted, so the command must still print their replies.
             Err(error) => {
                 let mut judgement = Judgement::default();
                 judgement.add_unknown(&one_line(&error));
-                self.add(judgement, client, console);
+                self.add(judgement, session);
             }
         }
     }
 
     /// Adds a judgement, and prints what is new in it.
-    fn add(&mut self, judgement: Judgement, client: &mut Client, console: &mut Console) {
+    fn add(&mut self, judgement: Judgement, session: &mut Session<'_>) {
         let known_regions = judgement.known_regions();
         let own_region = judgement.own_region().map(str::to_owned);
-        client.has_asked_gateways = true;
-        client.gateway_region = client.gateway_region.take().or(own_region);
-        if self.allowed.is_empty() && !known_regions.is_empty() {
-            for pattern in &client.allow_missing_regions {
+        session.client.has_asked_gateways = true;
+        session.client.gateway_region = session.client.gateway_region.take().or(own_region);
+        if self.shortfall.allowed.is_empty() && !known_regions.is_empty() {
+            for pattern in &session.client.allow_missing_regions {
                 if !known_regions.iter().any(|region| allows(pattern, region)) {
-                    console.warn(&format!(
+                    session.console.warn(&format!(
                         "allow_missing_regions: {pattern:?} matches no region; correct or remove it"
                     ));
                 }
             }
         }
-        self.allowed.clone_from(&client.allow_missing_regions);
+        self.shortfall.allowed.clone_from(&session.client.allow_missing_regions);
         self.is_predicted = judgement.is_predicted();
-        for note in judgement.notes().into_iter().filter(|note| client.notes.insert(note.clone())) {
-            console.say(&format!("note: {}", clean_line(&note)));
-        }
-        let before = self.missing.clone();
-        self.missing.add(judgement.missing());
-        self.shortfall.lacks_region = self.missing != Missing::default();
-        self.shortfall.regions_to_allow = self.is_partial().then(|| self.option_to_accept());
-        let away = self.missing.away.iter().filter(|site| !before.away.contains(site));
+        judgement.notes().iter().for_each(|note| session.note(note));
+        let before = self.shortfall.regions().clone();
+        self.shortfall.add_regions(judgement.missing());
+        let missing = self.shortfall.regions();
+        let away = missing.away.iter().filter(|site| !before.away.contains(site));
         if let Some(line) = away_line(away.map(|site| &site.region)) {
-            console.say(&line);
+            session.console.say(&line);
         }
-        for region in self.missing.regions.iter().skip(before.regions.len()) {
-            console.warn(&region.sentence());
+        for region in missing.regions.iter().skip(before.regions.len()) {
+            session.console.warn(&region.sentence());
         }
-        for source in self.missing.sources.iter().skip(before.sources.len()) {
-            console.warn(source);
+        for source in missing.sources.iter().skip(before.sources.len()) {
+            session.console.warn(source);
         }
-    }
-
-    /// Returns true if the user accepts that this region is missing.
-    pub(super) fn allows(&self, region: &str) -> bool {
-        self.allowed.iter().any(|name| allows(name, region))
-    }
-
-    /// Returns true if something is missing that the user does not accept.
-    pub(super) fn is_partial(&self) -> bool {
-        let away = self.missing.away.iter().filter(|_| self.needs_away);
-        self.missing.regions.iter().chain(away).any(|missing| !self.allows(&missing.region))
-            || !(self.missing.sources.is_empty()
-                || self.allowed.iter().any(|name| name == ALL_REGIONS))
-    }
-
-    /// Returns true if a later search may find further nodes, even if the user accepts their absence.
-    pub(super) fn has_gap(&self) -> bool {
-        self.missing != Missing::default() || self.shortfall.must_report()
-    }
-
-    /// Returns the value of the option that accepts what is missing.
-    pub(super) fn option_to_accept(&self) -> String {
-        if self.missing.sources.is_empty() {
-            self.missing.region_names(",")
-        } else {
-            ALL_REGIONS.into()
-        }
-    }
-
-    /// Returns the verdict of a command. "No node answered" is a partial result too, because nodes
-    /// of a missing region may have answered.
-    pub(super) fn verdict(&self, verdict: Verdict) -> Verdict {
-        match verdict {
-            Verdict::Good | Verdict::Nobody if self.is_partial() => Verdict::Partial,
-            Verdict::Good | Verdict::Partial | Verdict::Nobody | Verdict::Usage => verdict,
-        }
-    }
-
-    /// Returns the error of a command that found nothing, with the [verdict](Self::verdict) of a
-    /// partial result if it is one.
-    pub(super) fn empty_result(&self, error: CommandError) -> CommandError {
-        if self.is_partial() { CommandError::Incomplete(Box::new(error)) } else { error }
     }
 }
 

@@ -6,13 +6,15 @@ mod run;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use antiphon_errors::Exit;
 use clap::{Args, ValueEnum};
 
 use super::options::seconds;
 use super::piped::refuse_list;
+use super::session::Session;
 use super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
-    prepare_action, with_client,
+    prepare_action, public_result, with_client,
 };
 use crate::client::Client;
 use crate::console::Console;
@@ -116,8 +118,7 @@ impl ReqArgs {
         if let Err(error) = prepared {
             return conclude(Err(error), console);
         }
-        let work =
-            async |client: &mut Client, console: &mut Console| self.req(client, console).await;
+        let work = async |session: &mut Session<'_>| self.in_session(session).await;
         with_client(&self.connect, console, environment, work).await
     }
 
@@ -131,13 +132,17 @@ impl ReqArgs {
         client: &mut Client,
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
-        let plan = self.plan(&client.config)?;
+        public_result(self.in_session(&mut Session::new(client, console)).await?)
+    }
+
+    async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
+        let plan = self.plan(&session.client.config)?;
         if self.format.is_document() && !matches!(self.show(), Show::Described | Show::All) {
-            console.warn(
+            session.console.warn(
                 "--display does not apply to JSON or YAML; to pass on those nodes, use --senders",
             );
         }
-        self.ask(&plan, client, console).await
+        self.ask(&plan, session).await
     }
 
     fn show(&self) -> Show {

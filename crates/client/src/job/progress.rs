@@ -1,4 +1,4 @@
-//! The state of a job, and the decisions that follow from it: which nodes to ask, and the exit code.
+//! The state of a job, and the decisions that follow from it: which nodes to ask, and what is left.
 //!
 //! This part is pure. A decision returns [`Record`]s, which the caller stores and then applies.
 
@@ -43,20 +43,12 @@ pub(crate) struct Search<'a> {
 /// The result of a job so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
-    /// Each node has acted or is left out, and no region is left to search. Exit code 0.
+    /// Each node has acted or is left out, and no region is left to search.
     Finished,
-    /// Only missed nodes, away sites or allowed regions remain. Exit code 1.
+    /// Only missed nodes and open regions remain.
     Waiting,
-    /// A region is missing, or a node has failed or may have. Exit code 2.
+    /// A node has failed, or may have.
     Troubled,
-}
-
-/// The extent to which the current command could do its work.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Attempt {
-    Complete,
-    /// A region or a source was missing that the user does not accept, or the command was interrupted.
-    Partial,
 }
 
 impl Progress {
@@ -159,20 +151,17 @@ impl Progress {
     }
 
     pub(crate) fn is_finished(&self) -> bool {
-        self.standing(Attempt::Complete) == Standing::Finished
+        self.standing() == Standing::Finished
     }
 
-    pub(crate) fn standing(&self, attempt: Attempt) -> Standing {
+    pub(crate) fn standing(&self) -> Standing {
         let NodeCounts { failed, silent, running, missed, .. } = self.counts();
         if failed + silent + running > 0 {
-            return Standing::Troubled;
-        }
-        if missed == 0 && self.scope.is_empty() {
-            return Standing::Finished;
-        }
-        match attempt {
-            Attempt::Complete => Standing::Waiting,
-            Attempt::Partial => Standing::Troubled,
+            Standing::Troubled
+        } else if missed == 0 && self.scope.is_empty() {
+            Standing::Finished
+        } else {
+            Standing::Waiting
         }
     }
 

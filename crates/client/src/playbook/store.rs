@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::environment::Environment;
 use crate::fabric::MissingRegion;
-use crate::missed::Shortfall;
+use crate::shortfall::Shortfall;
 
 /// The maximum number of ended runs to keep. The oldest ones are removed first.
 const ENDED_MAX: usize = 200;

@@ -7,8 +7,7 @@ use super::{DiscoveryArgs, Found, Way};
 use crate::cli::CommandError;
 use crate::cli::job::Revisit;
 use crate::cli::reach::Reach;
-use crate::client::Client;
-use crate::console::Console;
+use crate::cli::session::Session;
 use crate::discovery::{Continue, Discovered, DiscoveryError, Method, Wanted, discover};
 use crate::filter::literal_identities;
 use crate::groups::only_for;
@@ -20,26 +19,25 @@ impl DiscoveryArgs {
     pub(in crate::cli) async fn follow(
         &self,
         mut way: Way,
-        client: &mut Client,
         wanted: &Wanted,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
-        let purpose = self.purpose(client, wanted);
+        let purpose = self.purpose(session.client, wanted);
         let mut found;
         match std::mem::take(&mut way.revisit) {
             Revisit::Fleet { returned } => {
-                found = Box::pin(self.find_all(way, client, wanted, console)).await?;
-                found.note_unmatched(&returned, client);
+                found = Box::pin(self.find_all(way, wanted, session)).await?;
+                found.note_unmatched(&returned, session.client);
             }
             Revisit::Nodes { returned, obstacles } => {
-                found = Box::pin(self.find_among(&returned, client, wanted, console)).await?;
+                found = Box::pin(self.find_among(&returned, wanted, session)).await?;
                 found.method = way.method;
-                found.reach.add_finding(obstacles, purpose, client, console).await;
+                found.reach.add_finding(obstacles, purpose, session).await;
             }
         }
-        found.reach.leave_out_excluded(&mut found.nodes, purpose, client, console).await?;
+        found.reach.leave_out_excluded(&mut found.nodes, purpose, session).await?;
         // After an interrupt during discovery, the nodes must not be asked.
-        if client.stop.is_cancelled() {
+        if session.client.stop.is_cancelled() {
             return Err(CommandError::Interrupted);
         }
         Ok(found)
@@ -48,29 +46,28 @@ impl DiscoveryArgs {
     async fn find_all(
         &self,
         way: Way,
-        client: &mut Client,
         wanted: &Wanted,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
         let start = Instant::now();
         let Wanted { collective, filter, agent, .. } = wanted;
         // A list or a query names the nodes on purpose.
         if way.source.as_ref().is_some_and(|source| !source.ignores_filter()) {
-            client.check_filter(filter)?;
+            session.client.check_filter(filter)?;
         }
-        let mut named = way.named(wanted, console).await?;
+        let mut named = way.named(wanted, session.console).await?;
         let is_broadcast = way.broadcasts(wanted);
         let mut reach = Reach::default();
         if way.asks_nodes(wanted) {
             let answered;
             if is_broadcast {
                 let listed = named.as_ref().map(|named| named.nodes.as_slice());
-                (answered, reach) = self.broadcast(listed, client, wanted, console).await?;
+                (answered, reach) = self.broadcast(listed, wanted, session).await?;
             } else {
                 // The filter names the nodes, so this sends nothing.
-                let timeout = client.config.discovery_timeout;
+                let timeout = session.client.config.discovery_timeout;
                 let method = Method::Broadcast { timeout, window: false };
-                answered = discover(client, &method, collective, filter, agent).await?;
+                answered = discover(session.client, &method, collective, filter, agent).await?;
             }
             match &mut named {
                 Some(named) => named.narrow(&answered),
@@ -83,35 +80,35 @@ impl DiscoveryArgs {
         }
         let copies = way.source.is_none().then(|| discovered.copies.clone());
         let is_listed = way.source.is_some() && !is_broadcast;
-        let found = way.found(discovered, start, console);
+        let found = way.found(discovered, reach, start, session.console);
         if copies.as_ref().is_some_and(|copies| !copies.is_empty()) {
-            console.warn("if two machines have one name, both execute its requests; rename one");
+            session
+                .console
+                .warn("if two machines have one name, both execute its requests; rename one");
         }
         let duplicates = copies.filter(|_| selects_by_name_only(wanted));
-        Ok(Found { reach, duplicates, have_answered: is_broadcast, is_listed, ..found })
+        Ok(Found { duplicates, have_answered: is_broadcast, is_listed, ..found })
     }
 
     /// Finds those of a few nodes that match. Sends nothing if there are none.
     async fn find_among(
         &self,
         nodes: &[Identity],
-        client: &mut Client,
         wanted: &Wanted,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
         let start = Instant::now();
         let mut found = Found { have_answered: true, ..Found::default() };
         if !nodes.is_empty() {
             let wanted = Wanted { filter: only_for(nodes, &wanted.filter), ..wanted.clone() };
-            let (answered, mut reach) =
-                self.broadcast(Some(nodes), client, &wanted, console).await?;
-            super::print_warnings(&answered, console);
+            let (answered, mut reach) = self.broadcast(Some(nodes), &wanted, session).await?;
+            super::print_warnings(&answered, session.console);
             // A further node that has just returned was not asked whether it matches.
             reach.unmeant.retain(|name| nodes.iter().any(|node| node.as_str() == name));
             found.nodes = answered.nodes.into_iter().filter(|node| nodes.contains(node)).collect();
             found.reach = reach;
             // A node that has returned without the agent answers neither ping of the search.
-            found.note_unmatched(nodes, client);
+            found.note_unmatched(nodes, session.client);
         }
         found.reach.coverage = Coverage::Unknown;
         found.duration = start.elapsed();
@@ -122,31 +119,30 @@ impl DiscoveryArgs {
     async fn broadcast(
         &self,
         listed: Option<&[Identity]>,
-        client: &mut Client,
         wanted: &Wanted,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<(Discovered, Reach), DiscoveryError> {
-        let purpose = self.purpose(client, wanted);
+        let purpose = self.purpose(session.client, wanted);
         let question = Search {
             collective: &wanted.collective,
             filter: &wanted.filter,
             listed,
-            intent: purpose.intent(client),
+            intent: purpose.intent(session.client),
             timeout: purpose.timeout,
-            window: self.discovery_window || client.config.discovery_window,
-            thoroughness: client.thoroughness(),
+            window: self.discovery_window || session.client.config.discovery_window,
+            thoroughness: session.client.thoroughness(),
         };
         let mut answered = Discovered::default();
         let mut add = |event| {
             match event {
                 SearchEvent::Pong(pong) => answered.add_pong(pong),
-                SearchEvent::Notice(notice) => console.say(&notice),
+                SearchEvent::Notice(notice) => session.console.say(&notice),
             }
             Continue::Yes
         };
-        let finding = search(client, &question, &mut add).await?.finding;
+        let finding = search(session.client, &question, &mut add).await?.finding;
         let heard: Vec<_> = answered.nodes.iter().map(Identity::as_str).collect();
-        let mut reach = Reach::of_search(finding, purpose, &heard, client, console).await;
+        let mut reach = Reach::of_search(finding, purpose, &heard, session).await;
         reach.narrow(&wanted.filter, listed);
         Ok((answered, reach))
     }

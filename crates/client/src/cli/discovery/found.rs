@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use antiphon_errors::Exit;
 use antiphon_wire::Identity;
 
 use crate::cli::reach::{Purpose, Reach};
-use crate::cli::{CommandError, Verdict};
+use crate::cli::session::Session;
+use crate::cli::{CommandError, Verdict, end};
 use crate::client::Client;
 use crate::console::Console;
-use crate::fabric::Missing;
+use crate::outcome::JobUse;
 use crate::reach::Audience;
 use crate::render::Context;
 
@@ -19,9 +21,6 @@ pub(in crate::cli) struct Found {
     /// The name of the discovery method.
     pub(in crate::cli) method: String,
     pub(in crate::cli) nodes: Vec<Identity>,
-    /// A message for each source that did not answer.
-    pub(in crate::cli) missing: Vec<String>,
-    /// The regions that were not reached.
     pub(in crate::cli) reach: Reach,
     /// True if the nodes answered. Otherwise they were only named.
     pub(in crate::cli) have_answered: bool,
@@ -34,31 +33,26 @@ pub(in crate::cli) struct Found {
 }
 
 impl Found {
-    /// Returns the verdict of a command that used these nodes. It is partial if a source did not
-    /// answer, or if a region was not reached.
-    pub(in crate::cli) fn verdict(&self, verdict: Verdict) -> Verdict {
-        let is_partial = verdict == Verdict::Good && !self.missing.is_empty();
-        if is_partial { Verdict::Partial } else { self.reach.verdict(verdict) }
-    }
-
     /// Adds the regions that did not get the client's last request, to which these nodes have not
     /// replied. If all nodes reply, no region is missing.
     pub(in crate::cli) async fn explain_silence(
         &mut self,
         silent: Vec<&str>,
         purpose: Purpose<'_>,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) {
-        let regions: BTreeSet<_> =
-            silent.iter().filter_map(|node| client.region(node)).map(str::to_owned).collect();
+        let regions: BTreeSet<_> = silent
+            .iter()
+            .filter_map(|node| session.client.region(node))
+            .map(str::to_owned)
+            .collect();
         // Nodes that answered the search without a gateway are in the client's own region.
         if silent.is_empty() || (self.have_answered && regions.is_empty()) {
             return;
         }
         let audience =
             if self.have_answered { Audience::InRegions(regions) } else { Audience::Selected };
-        self.reach.examine_last_request(audience, purpose, client, console).await;
+        self.reach.examine_last_request(audience, purpose, session).await;
     }
 
     /// Notes that nodes do not match if they were alive just before a search that is complete in their
@@ -76,26 +70,20 @@ impl Found {
         self.reach.unmeant.extend(others.map(ToString::to_string));
     }
 
-    /// Returns true if a later discovery may find further nodes.
-    pub(in crate::cli) fn has_gap(&self) -> bool {
-        !self.missing.is_empty() || self.reach.has_gap()
-    }
-
     /// Returns the keys that a document has besides the nodes' results.
     pub(in crate::cli) fn context(&self, client: &Client) -> Context {
-        let missed = self.reach.shortfall.missed.clone();
-        Context { missing: self.lacks(), missed, job: client.job.summary() }
+        let shortfall = &self.reach.shortfall;
+        let missed = shortfall.missed.clone();
+        Context { missing: shortfall.missing(), missed, job: client.job.summary() }
     }
 
-    /// Returns what the result lacks.
-    pub(in crate::cli) fn lacks(&self) -> Missing {
-        let mut lacks = self.reach.missing.clone();
-        lacks.sources.extend(self.missing.iter().cloned());
-        lacks
+    /// Ends a command without a job, whose nodes have this result. Returns its exit code.
+    pub(in crate::cli) fn end(&self, nodes: Verdict, console: &mut Console) -> Exit {
+        end::with_result(nodes, &self.reach.shortfall, JobUse::None, console)
     }
 
-    /// Returns the error for the case that there are no nodes.
-    pub(in crate::cli) fn no_nodes(&self) -> CommandError {
-        self.reach.empty_result(CommandError::NoNodes)
+    /// Ends a command without a job that has found nothing. Returns its error.
+    pub(in crate::cli) fn fail(&self, error: CommandError, console: &mut Console) -> CommandError {
+        end::without_nodes(error, &self.reach.shortfall, JobUse::None, console)
     }
 }

@@ -11,8 +11,8 @@ use super::error::LinkError;
 use super::handover::Discovery;
 use super::line::{Line, Verb};
 use crate::cli::reach::{Purpose, Reach};
+use crate::cli::session::Session;
 use crate::cli::{CommandError, ConnectArgs, connected};
-use crate::client::Client;
 use crate::config::Profile;
 use crate::console::Console;
 use crate::discovery::{Continue, Discovered, Pong};
@@ -82,7 +82,7 @@ impl Job<'_> {
         };
         let mut console = Console::of_process();
         let mut client = connected(profile, self.connect, &console, self.environment).await?;
-        let heard = self.broadcast(limits, &mut client, &mut console).await;
+        let heard = self.broadcast(limits, &mut Session::new(&mut client, &mut console)).await;
         client.close().await;
         let heard = heard?;
         let is_ping = self.line.verb == Verb::Ping;
@@ -106,25 +106,22 @@ impl Job<'_> {
     }
 
     fn completeness(&self, reach: &Reach) -> Result<(), LinkError> {
-        if !reach.is_partial() {
-            return Ok(());
-        }
+        let Some(regions) = reach.shortfall.regions_to_allow() else { return Ok(()) };
         let consequence = match self.line.verb {
             Verb::Request | Verb::Facts => "and no action was sent",
             Verb::Discover | Verb::Ping => "so the printed list may lack nodes",
         };
-        let setting = format!("{ALLOW_VARIABLE}={}", reach.option_to_accept());
+        let setting = format!("{ALLOW_VARIABLE}={regions}");
         Err(LinkError::Incomplete { consequence, setting })
     }
 
     async fn broadcast(
         &self,
         limits: Limits,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<Heard, CommandError> {
         let Self { line, filter, .. } = *self;
-        let collective = &client.config.collective(line.value("target"))?;
+        let collective = &session.client.config.collective(line.value("target"))?;
         let mut timeout = limits.timeout;
         if line.verb == Verb::Discover {
             // Ruby kills this process 0.5 s after the timeout. So the time to connect counts, as in
@@ -132,9 +129,10 @@ impl Job<'_> {
             timeout -= limits.start.elapsed().min(timeout / 2);
         }
         let is_ping = line.verb == Verb::Ping;
-        let window = !is_ping && (line.has("discovery-window") || client.config.discovery_window);
+        let window =
+            !is_ping && (line.has("discovery-window") || session.client.config.discovery_window);
         let purpose = Purpose { collective, action: line.agent().zip(line.action()), timeout };
-        let intent = purpose.intent(client);
+        let intent = purpose.intent(session.client);
         let wanted = Search {
             collective,
             filter,
@@ -151,25 +149,25 @@ impl Job<'_> {
             let pong = match event {
                 SearchEvent::Pong(pong) => pong,
                 SearchEvent::Notice(notice) => {
-                    console.say(&notice);
+                    session.console.say(&notice);
                     return Continue::Yes;
                 }
             };
             if is_ping && let Pong::Answer { sender, delay } = &pong {
                 let answer = PingAnswer { sender: clean_line(sender).into_owned(), delay: *delay };
-                printed = self.show(&answer, console);
+                printed = self.show(&answer, session.console);
                 answers.push(answer);
             }
             discovered.add_pong(pong);
             let is_enough = limits.answers == Some(answers.len());
             if is_enough || printed.is_err() { Continue::No } else { Continue::Yes }
         };
-        let searched = search(client, &wanted, &mut add).await?;
+        let searched = search(session.client, &wanted, &mut add).await?;
         printed?;
-        discovered.troubles.iter().for_each(|trouble| console.warn(trouble));
+        discovered.troubles.iter().for_each(|trouble| session.console.warn(trouble));
         let names: Vec<_> = discovered.nodes.iter().map(Identity::as_str).collect();
-        let mut reach = Reach::of_search(searched.finding, purpose, &names, client, console).await;
-        reach.leave_out_excluded(&mut discovered.nodes, purpose, client, console).await?;
+        let mut reach = Reach::of_search(searched.finding, purpose, &names, session).await;
+        reach.leave_out_excluded(&mut discovered.nodes, purpose, session).await?;
         let overhead = searched.published.saturating_duration_since(limits.start);
         let ping = PingOutcome { answers, overhead };
         Ok(Heard { collective: collective.clone(), nodes: discovered.nodes, ping, reach })

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use antiphon_errors::Exit;
 use antiphon_playbook::Mask;
 use antiphon_wire::Version;
 use clap::Args;
@@ -18,6 +19,7 @@ use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
 use crate::cli::job::OpenJob;
 use crate::cli::piped::refuse_list;
 use crate::cli::region::LOCAL;
+use crate::cli::session::Session;
 use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client, job};
 use crate::client::Client;
 use crate::config::Config;
@@ -145,7 +147,10 @@ impl RunPlaybookArgs {
         environment: &Environment,
     ) -> ExitCode {
         let result = match self.prepare(|| Ok(client.config.clone()), console, environment).await {
-            Ok(ready) => Box::pin(self.on_nodes(ready, client, console, environment)).await,
+            Ok(ready) => {
+                Box::pin(self.on_nodes(ready, &mut Session::new(client, console), environment))
+                    .await
+            }
             Err(error) => Err(error),
         };
         super::end(result, console)
@@ -155,11 +160,12 @@ impl RunPlaybookArgs {
         self,
         console: &mut Console,
         environment: &Environment,
-    ) -> Result<Verdict, PlaybookError> {
+    ) -> Result<Exit, PlaybookError> {
         let config = || Ok(self.connect.profile(environment)?.config);
         let ready = self.prepare(config, console, environment).await?;
         let mut client = client(&self.connect, console, environment).await?;
-        let result = Box::pin(self.on_nodes(ready, &mut client, console, environment)).await;
+        let session = &mut Session::new(&mut client, console);
+        let result = Box::pin(self.on_nodes(ready, session, environment)).await;
         client.close().await;
         result
     }
@@ -189,11 +195,10 @@ impl RunPlaybookArgs {
     async fn on_nodes(
         &self,
         Ready { prepared, mut screen, store, lock }: Ready,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
         environment: &Environment,
-    ) -> Result<Verdict, PlaybookError> {
-        let mut open = finish::open(&prepared, Access::Append, client, console)?;
+    ) -> Result<Exit, PlaybookError> {
+        let mut open = finish::open(&prepared, Access::Append, session)?;
         let context = SearchContext {
             folder: &prepared.folder,
             own_region: own_region(&self.connect, &prepared, environment)?,
@@ -202,33 +207,31 @@ impl RunPlaybookArgs {
         let found = if open.job.is_idle() {
             Found::default()
         } else {
-            let found = find(&prepared, &context, &mut open, client, console).await;
+            let found = find(&prepared, &context, &mut open, session).await;
             found.inspect_err(|error| release_name(&mut open.job, error))?
         };
+        if found.has_too_few {
+            return Ok(Exit::Warning);
+        }
         let mut job = open.job;
         let mut begun =
-            prepared.begun(&found, (&self.connect, &self.tasks), client, environment)?;
+            prepared.begun(&found, (&self.connect, &self.tasks), session.client, environment)?;
         // A job that only waits has not looked for the regions that a rollout names.
         if !(job.is_named() && found.fleet.regions.is_empty()) {
             let planned = outline(&prepared.playbook, &begun.setup, &found.excluded)?;
-            warn_of_missing_facts(&planned, console);
+            warn_of_missing_facts(&planned, session.console);
         }
         begun.setup.fleet.remove(&found.excluded);
         let mut omitted = finish::omitted(&prepared.playbook, &found);
         if finish::is_repeatable(&prepared.playbook) {
-            job::store(&mut job, client);
+            job::store(&mut job, session.client);
         }
         // Programs and webhooks must not run again for a job that has no node left.
         if begun.setup.fleet.regions.is_empty() && (job.is_named() || !found.excluded.is_empty()) {
             let report = empty_report(prepared.playbook, &begun, omitted.clone())?;
             let report = Report { job: job.summary(), ..report };
-            let result = self.print_empty(&report, console);
-            return finish::conclude(
-                job,
-                Ended { report: &report, omitted, result },
-                client,
-                console,
-            );
+            let result = self.print_empty(&report, session.console);
+            return finish::conclude(job, Ended { report: &report, omitted, result }, session);
         }
         omitted.job_file = job.path().map(|path| environment.folder.join(path));
         omitted.is_job_named = job.is_named();
@@ -240,9 +243,9 @@ impl RunPlaybookArgs {
         let inputs = prepared.inputs;
         let tasks = prepared.tasks;
         let run = Running { playbook: prepared.playbook, folder, begun, inputs, tasks, job };
-        let verdict = run.drive(client, console, &mut screen, |_| vec![Event::Started]).await;
+        let exit = run.drive(session, &mut screen, |_| vec![Event::Started]).await;
         drop(lock);
-        verdict
+        exit
     }
 
     /// Prints the report of a run that does not start, because no node is left.
@@ -292,17 +295,20 @@ pub(super) async fn find(
     prepared: &Prepared,
     context: &SearchContext<'_>,
     open: &mut OpenJob,
-    client: &mut Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<Found, PlaybookError> {
-    let caller = client.signer().caller().to_string();
+    let caller = session.client.signer().caller().to_string();
     let setup = Setup { inputs: prepared.inputs.clone(), caller, ..Setup::default() };
     let values = setup.values(&prepared.playbook, Secrets::Plain);
     let mask = Mask::new(&prepared.playbook, &prepared.inputs);
-    let found = find_nodes(&prepared.playbook, &values, context, open, client, console).await;
+    let found = find_nodes(&prepared.playbook, &values, context, open, session).await;
     let mut found = found.map_err(|error| error.masked(&mask))?;
-    add_facts(&prepared.playbook, &mut found, client, console).await?;
-    if client.stop.is_cancelled() { Err(CommandError::Interrupted.into()) } else { Ok(found) }
+    add_facts(&prepared.playbook, &mut found, session).await?;
+    if session.client.stop.is_cancelled() {
+        Err(CommandError::Interrupted.into())
+    } else {
+        Ok(found)
+    }
 }
 
 /// A run that this process is about to execute.
@@ -320,33 +326,33 @@ impl Running {
     /// Executes the run to its end and prints the result.
     pub(super) async fn drive(
         self,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
         screen: &mut Screen,
         first: impl FnOnce(crate::playbook::Taken) -> Vec<Event>,
-    ) -> Result<Verdict, PlaybookError> {
+    ) -> Result<Exit, PlaybookError> {
         let Self { playbook, folder, begun, inputs, tasks, job } = self;
         let run = folder.id.clone();
         let failed = |source| PlaybookError::Drive { run: run.clone(), source };
         // The first Ctrl-C stops the run in an orderly way, so the client must still receive
         // answers.
-        let stop = std::mem::take(&mut client.stop);
+        let stop = std::mem::take(&mut session.client.stop);
         let driver = Driver::new(playbook.clone(), folder.clone(), begun.clone(), inputs, stop);
         let (mut driver, taken) = driver.map_err(failed)?;
         if let Some(source) = tasks {
             driver.set_tasks(source);
         }
-        client.job = job;
-        let driven = driver.drive(client, screen, first(taken)).await;
-        let mut job = std::mem::take(&mut client.job);
+        session.client.job = job;
+        let driven = driver.drive(session.client, screen, first(taken)).await;
+        let mut job = std::mem::take(&mut session.client.job);
         screen.finish();
         drop(driver);
         let outcome = driven.map_err(failed)?;
         let mut report = report(&folder, &begun, &playbook)?;
-        finish::add_results(&mut job, &playbook, &mut report, console);
-        let result = super::show::conclude(&report, &folder, &outcome, screen.format(), console);
+        finish::add_results(&mut job, &playbook, &mut report, session.console);
+        let result =
+            super::show::conclude(&report, &folder, &outcome, screen.format(), session.console);
         let ended = Ended { report: &report, omitted: folder.omitted()?, result };
-        finish::conclude(job, ended, client, console)
+        finish::conclude(job, ended, session)
     }
 }
 

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use antiphon_wire::{Collective, Identity};
 
-use crate::client::{Client, ExchangeError, Targets};
-use crate::console::Console;
+use crate::cli::session::Session;
+use crate::client::{ExchangeError, Targets};
 use crate::discovery::{Continue, Pong, ping_until_quiet};
 
 /// Pings nodes by name, and returns those that answer more than once. Listens for the whole time of
@@ -14,8 +14,7 @@ use crate::discovery::{Continue, Pong, ping_until_quiet};
 pub(super) async fn answering_twice(
     nodes: &[Identity],
     collective: &Collective,
-    client: &mut Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<Vec<Identity>, ExchangeError> {
     if nodes.is_empty() {
         return Ok(Vec::new());
@@ -28,11 +27,12 @@ pub(super) async fn answering_twice(
                 twice.extend(asked.get(sender.as_str()).copied());
             }
             Pong::Answer { .. } => {}
-            Pong::Trouble(trouble) => console.warn(&trouble),
+            Pong::Trouble(trouble) => session.console.warn(&trouble),
         }
         Continue::Yes
     };
-    let time = client.config.discovery_timeout;
-    ping_until_quiet(client, collective, Targets::Nodes(nodes), (time, time), &mut heard).await?;
+    let time = session.client.config.discovery_timeout;
+    ping_until_quiet(session.client, collective, Targets::Nodes(nodes), (time, time), &mut heard)
+        .await?;
     Ok(nodes.iter().filter(|node| twice.contains(node.as_str())).cloned().collect())
 }

@@ -128,10 +128,6 @@ impl PlaybookError {
         }
     }
 
-    pub(super) fn code(&self) -> u8 {
-        if let Self::Command(error) = self { error.code() } else { self.verdict().code() }
-    }
-
     pub(super) fn is_quiet(&self) -> bool {
         matches!(self, Self::Command(error) if error.is_quiet())
     }

@@ -4,9 +4,9 @@ use antiphon_playbook::Playbook;
 use serde_json::{Map, Value};
 
 use super::nodes::Found;
+use crate::cli::session::Session;
 use crate::cli::{CommandError, progress::call_with_bar};
-use crate::client::{Client, ExchangeError};
-use crate::console::Console;
+use crate::client::ExchangeError;
 use crate::playbook::by_collective;
 use crate::rpc::Call;
 use crate::rpcutil::Rpcutil;
@@ -18,11 +18,10 @@ const ATTEMPTS: usize = 2;
 pub(super) async fn add_facts(
     playbook: &Playbook,
     found: &mut Found,
-    client: &mut Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<(), CommandError> {
     let rpcutil = Rpcutil::new()?;
-    let main = client.config.main_collective.clone();
+    let main = session.client.config.main_collective.clone();
     let groups = by_collective(found.fleet.regions.keys(), &found.collectives, &main);
     let groups = groups.map_err(ExchangeError::from)?;
     for fact in playbook.rollout_facts().into_keys() {
@@ -30,12 +29,13 @@ pub(super) async fn add_facts(
         for (collective, nodes) in &groups {
             let mut open = nodes.clone();
             for _ in 0..ATTEMPTS {
-                if open.is_empty() || client.stop.is_cancelled() {
+                if open.is_empty() || session.client.stop.is_cancelled() {
                     break;
                 }
-                let ping = rpcutil.ping(client, collective, &open);
+                let ping = rpcutil.ping(session.client, collective, &open);
                 let request = Call { action: "get_fact", data: data.clone(), ..ping };
-                let results = call_with_bar(client, &request, false, console).await?;
+                let results =
+                    call_with_bar(session.client, &request, false, session.console).await?;
                 for reply in &results.replies {
                     let value = reply.data.get("value").unwrap_or(&Value::Null);
                     found.fleet.add_fact(&fact, &reply.sender, value);

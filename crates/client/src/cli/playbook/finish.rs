@@ -5,6 +5,7 @@
 
 mod results;
 
+use antiphon_errors::Exit;
 use antiphon_output::quoted;
 use antiphon_playbook::NodeSet;
 use antiphon_wire::Identity;
@@ -16,33 +17,34 @@ use super::begin::Prepared;
 use super::intent::requests_to_nodes;
 use super::nodes::{Found, used_sets, wanted};
 use super::resume::{report, stored_playbook};
-use crate::cli::job::{Advice, Ending, OpenJob};
-use crate::cli::{CommandError, Verdict, job};
+use crate::cli::job::OpenJob;
+use crate::cli::session::Session;
+use crate::cli::{CommandError, Verdict, end, job};
 use crate::client::Client;
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::job::{Access, Acting, Attempt, Job, JobError, Kind, Selection, Work};
+use crate::job::{Access, Acting, Job, JobError, Selection, Work};
 use crate::one_line;
+use crate::outcome::{Offer, Run};
 use crate::playbook::{Begun, Fleet, Omitted, Playbook, Report, Secrets, Setup, State, Store};
 
 /// Returns the job of a run.
 pub(super) fn open(
     prepared: &Prepared,
     access: Access,
-    client: &Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<OpenJob, PlaybookError> {
     let Prepared { playbook, inputs, .. } = prepared;
-    if !is_repeatable(playbook) && job::given_option(client) == Some(job::JOB) {
+    if !is_repeatable(playbook) && job::given_option(session.client) == Some(job::JOB) {
         let problem = "the playbook needs exactly one node set, without a limit".to_owned();
         return Err(CommandError::Option { option: job::JOB, problem }.into());
     }
     let work = Work {
         action: format!("playbook {}", playbook.name),
-        selection: selection(prepared, client)?,
+        selection: selection(prepared, session.client)?,
         inputs: json!([inputs, requests_to_nodes(playbook)]),
     };
-    Ok(job::open(work, access, client, console)?)
+    Ok(job::open(work, access, session)?)
 }
 
 /// Returns true if a later run can finish the job of a playbook. It would choose further nodes for a
@@ -81,8 +83,8 @@ fn selection(prepared: &Prepared, client: &Client) -> Result<Selection, Playbook
 pub(super) fn omitted(playbook: &Playbook, found: &Found) -> Omitted {
     Omitted {
         skipped: found.skipped.clone(),
-        missing_regions: found.missing.regions.clone(),
-        away_regions: found.missing.away.clone(),
+        missing_regions: found.shortfall.regions().regions.clone(),
+        away_regions: found.shortfall.regions().away.clone(),
         shortfall: Some(found.shortfall.clone()),
         can_be_finished: is_repeatable(playbook) && (found.has_gap || !found.skipped.is_empty()),
         ..Omitted::default()
@@ -149,25 +151,16 @@ pub(super) struct Ended<'a> {
     pub(super) result: Result<Verdict, PlaybookError>,
 }
 
-/// Prints what is left of the job after a run, and returns the result of the command.
+/// Prints what is left of the job after a run, and returns the exit code.
 pub(super) fn conclude(
     job: Job,
-    Ended { report, omitted, mut result }: Ended<'_>,
-    client: &Client,
-    console: &mut Console,
-) -> Result<Verdict, PlaybookError> {
+    Ended { report, omitted, result }: Ended<'_>,
+    session: &mut Session<'_>,
+) -> Result<Exit, PlaybookError> {
     let is_good = report.state == State::Good;
-    // A playbook may tolerate failures in its own run, but a later run must not hide them.
-    if job.kind() == Kind::Continued && job.earlier(crate::job::State::Failed).next().is_some() {
-        result =
-            result.map(|verdict| if verdict == Verdict::Good { Verdict::Partial } else { verdict });
-    }
-    let ending = Ending {
-        attempt: if is_good { Attempt::Complete } else { Attempt::Partial },
-        shortfall: &omitted.shortfall(),
-        advice: if omitted.can_be_finished && is_good { Advice::Always } else { Advice::IfWatched },
-    };
-    job::conclude(job, ending, result, client, console)
+    let offer = if omitted.can_be_finished && is_good { Offer::Always } else { Offer::IfWatched };
+    let run = Run { offer, is_playbook: true, is_cut_short: !is_good };
+    end::with_job(result, &omitted.shortfall(), job, run, session)
 }
 
 fn identities(fleet: &Fleet) -> Vec<Identity> {

@@ -14,20 +14,19 @@ use super::duplicates::answering_twice;
 use super::intent::first_action;
 use crate::cli::job::OpenJob;
 use crate::cli::reach::Reach;
+use crate::cli::session::Session;
 use crate::cli::{CommandError, DiscoveryArgs, FilterArgs, discovery, job, region};
 use crate::cli::{answering::answering, progress::call_with_bar};
 use crate::client::Client;
-use crate::console::Console;
 use crate::discovery::Wanted;
-use crate::fabric::Missing;
 use crate::job::Job;
 use crate::limit::{Limit, Pick};
-use crate::missed::Shortfall;
 use crate::playbook::{Fleet, Name, Playbook, some_nodes};
 use crate::program::{Program, Variables};
 use crate::reach::Audience;
 use crate::rpc::Call;
 use crate::rpcutil::Rpcutil;
+use crate::shortfall::Shortfall;
 
 /// An agent that every node has.
 const AGENT: &str = "rpcutil";
@@ -48,10 +47,10 @@ pub(super) struct Found {
     pub(super) shortfall: Shortfall,
     /// True if a later search may find further nodes.
     pub(super) has_gap: bool,
+    /// True if a named job waits, because fewer nodes are up than a set needs. There are no nodes then.
+    pub(super) has_too_few: bool,
     /// The collectives of nodes that are not asked in the main collective.
     pub(super) collectives: BTreeMap<Name, String>,
-    /// The regions that were not reached, which the user accepts.
-    pub(super) missing: Missing,
     /// The nodes that a list or a source named, and that did not answer.
     pub(super) skipped: BTreeSet<Name>,
 }
@@ -101,37 +100,26 @@ pub(super) async fn find_nodes(
     values: &antiphon_playbook::Values,
     context: &SearchContext<'_>,
     open: &mut OpenJob,
-    client: &mut Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<Found, PlaybookError> {
     let mut found = Found::default();
     for (name, set) in used_sets(playbook) {
         let wrong = |detail: String| PlaybookError::Nodes { set: name.clone(), detail };
         let set = set.expand(values);
-        let wanted = Wanted { action: first_action(playbook, name), ..wanted(&set, client)? };
+        let wanted =
+            Wanted { action: first_action(playbook, name), ..wanted(&set, session.client)? };
         let Members { collective, mut nodes, mut silent, duplicates, mut reach, is_unsearched } =
-            one_set(Sought { name, set: &set, wanted, job: &open.job }, context, client, console)
-                .await?;
-        if reach.is_partial() {
-            return Err(PlaybookError::Unreached {
-                set: name.clone(),
-                allow: reach.option_to_accept(),
-            });
+            one_set(Sought { name, set: &set, wanted, job: &open.job }, context, session).await?;
+        if let Some(allow) = reach.shortfall.regions_to_allow() {
+            return Err(PlaybookError::Unreached { set: name.clone(), allow });
         }
-        let own_region = region::name(context.own_region.as_deref(), client).await;
+        let own_region = region::name(context.own_region.as_deref(), session.client).await;
         // A search that finds too few nodes must not fix those of the job.
         if nodes.len() >= set.at_least {
-            job::add_search(
-                &mut open.job,
-                nodes.iter().chain(&silent),
-                &mut reach,
-                client,
-                console,
-            )?;
+            job::add_search(&mut open.job, nodes.iter().chain(&silent), &mut reach, session)?;
         }
-        found.has_gap |= reach.has_gap();
+        found.has_gap |= reach.shortfall.has_gap();
         found.shortfall.add(reach.shortfall);
-        found.missing.add(reach.missing);
         if is_unsearched {
             // This checks the entries of lists that dismiss missed nodes.
             job::leave_out(open, &mut nodes, &mut silent)?;
@@ -140,23 +128,23 @@ pub(super) async fn find_nodes(
         open.job.take_excluded(&mut silent);
         if !silent.is_empty() {
             let names = some_nodes(silent.iter().map(Identity::as_str), NAMED);
-            console.warn(&format!(
+            session.console.warn(&format!(
                 "ignored nodes that do not answer: {names}; check them and their names"
             ));
         }
         if nodes.len() < set.at_least {
-            found.shortfall.name_nodes(console);
+            found.shortfall.missed.lines().iter().for_each(|line| session.console.say(line));
             let detail = format!("found {} nodes, but at_least is {}", nodes.len(), set.at_least);
             // The playbook is not wrong if its nodes are only down, so the job waits for them.
             if open.job.is_named() && (found.shortfall.lacks_nodes() || !silent.is_empty()) {
-                console.warn(&format!("{}; repeat this command later", wrong(detail)));
-                return Err(CommandError::Unfinished.into());
+                session.console.warn(&format!("{}; repeat this command later", wrong(detail)));
+                return Ok(Found { has_too_few: true, ..Found::default() });
             }
             return Err(wrong(detail));
         }
         nodes.sort();
         let left_out = job::leave_out(open, &mut nodes, &mut Vec::new())?;
-        left_out.report(client, console);
+        left_out.report(session);
         found.excluded.extend(left_out.nodes.iter().map(|node| node.as_str().into()));
         if let Some(limit) = set.limit {
             if limit.of_at_least_one(nodes.len() + silent.len()) <= nodes.len() {
@@ -169,17 +157,16 @@ pub(super) async fn find_nodes(
         found.skipped.extend(silent.iter().map(|node| node.as_str().into()));
         let duplicates = match duplicates {
             Some(duplicates) => duplicates,
-            None => answering_twice(&nodes, &collective, client, console)
-                .await
-                .map_err(CommandError::from)?,
+            None => {
+                answering_twice(&nodes, &collective, session).await.map_err(CommandError::from)?
+            }
         };
         check_names(&nodes, &duplicates).map_err(wrong)?;
-        needs(&set, &nodes, client, console).await.map_err(wrong)?;
+        needs(&set, &nodes, session).await.map_err(wrong)?;
         nodes.extend(left_out.nodes);
-        let facts =
-            regions_by_fact(context, &nodes, &open.job, client, console).await.map_err(wrong)?;
+        let facts = regions_by_fact(context, &nodes, &open.job, session).await.map_err(wrong)?;
         for node in &nodes {
-            let known = client.region(node.as_str()).map(str::to_owned);
+            let known = session.client.region(node.as_str()).map(str::to_owned);
             let region = facts.get(node.as_str()).cloned().or(known);
             let region = region.unwrap_or_else(|| own_region.clone());
             found.fleet.add(name, node.as_str(), &region);
@@ -209,23 +196,19 @@ pub(super) fn wanted(set: &NodeSet, client: &Client) -> Result<Wanted, CommandEr
 async fn one_set(
     Sought { name, set, wanted, job }: Sought<'_>,
     context: &SearchContext<'_>,
-    client: &mut Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<Members, PlaybookError> {
     let wrong = |detail| PlaybookError::Nodes { set: name.to_owned(), detail };
     let way = DiscoveryArgs::default();
     if !set.command.is_empty() {
         let names = printed(&set.command, context.folder).await.map_err(wrong)?;
-        let (mut nodes, silent) = answering(names, &wanted.collective, client, console).await?;
+        let (mut nodes, silent) = answering(names, &wanted.collective, session).await?;
         let mut reach = Reach::default();
-        let purpose = way.purpose(client, &wanted);
+        let purpose = way.purpose(session.client, &wanted);
         if !silent.is_empty() {
-            reach.examine_last_request(Audience::Selected, purpose, client, console).await;
+            reach.examine_last_request(Audience::Selected, purpose, session).await;
         }
-        reach
-            .leave_out_excluded(&mut nodes, purpose, client, console)
-            .await
-            .map_err(CommandError::from)?;
+        reach.leave_out_excluded(&mut nodes, purpose, session).await.map_err(CommandError::from)?;
         return Ok(Members {
             collective: wanted.collective,
             nodes,
@@ -249,15 +232,16 @@ async fn one_set(
         folder: context.folder.to_owned(),
         ..way
     };
-    let way = discovery.way(&client.config, &client.sources, &wanted, console)?;
-    let mut way = discovery.for_job(way, job, client, &wanted).await?;
+    let way = discovery.way_in(&wanted, session)?;
+    let mut way = discovery.for_job(way, job, session.client, &wanted).await?;
     // `at_least` and the names in a rollout are about the whole set.
     way.revisit = way.revisit.all_or_nothing();
     let is_unsearched = way.revisit.is_empty();
-    let (found, silent) = discovery.follow_to_answering(way, client, &wanted, console).await?;
+    let (found, silent) = discovery.follow_to_answering(way, &wanted, session).await?;
     // A run would not notice the nodes that are missing.
-    if !found.missing.is_empty() {
-        return Err(wrong(found.missing.join("; ")));
+    let silent_sources = &found.reach.shortfall.silent_sources;
+    if !silent_sources.is_empty() {
+        return Err(wrong(silent_sources.join("; ")));
     }
     let discovery::Found { nodes, duplicates, reach, .. } = found;
     Ok(Members { collective: wanted.collective, nodes, silent, duplicates, reach, is_unsearched })
@@ -302,15 +286,14 @@ async fn ask(
     nodes: &[Identity],
     action: &str,
     data: Map<String, serde_json::Value>,
-    client: &mut Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<BTreeMap<String, Map<String, serde_json::Value>>, String> {
     if nodes.is_empty() {
         return Ok(BTreeMap::new());
     }
     let rpcutil = Rpcutil::new().map_err(|error| crate::one_line(&error))?;
-    let request = Call { action, data, ..rpcutil.ping(client, collective, nodes) };
-    let results = call_with_bar(client, &request, false, console).await;
+    let request = Call { action, data, ..rpcutil.ping(session.client, collective, nodes) };
+    let results = call_with_bar(session.client, &request, false, session.console).await;
     let results = results.map_err(|error| crate::one_line(&error))?;
     let good = results.replies.into_iter().filter(|reply| reply.status.is_ok());
     Ok(good.map(|reply| (reply.sender, reply.data)).collect())
@@ -320,13 +303,12 @@ async fn regions_by_fact(
     context: &SearchContext<'_>,
     nodes: &[Identity],
     job: &Job,
-    client: &mut Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<BTreeMap<String, String>, String> {
     let Some(fact) = context.region_fact else { return Ok(BTreeMap::new()) };
     let data = Map::from_iter([("fact".to_owned(), fact.into())]);
-    let main = client.config.main_collective.clone();
-    let answers = ask(&main, nodes, "get_fact", data, client, console).await?;
+    let main = session.client.config.main_collective.clone();
+    let answers = ask(&main, nodes, "get_fact", data, session).await?;
     let value = |data: &Map<String, serde_json::Value>| {
         data.get("value").and_then(|value| value.as_str()).map(str::to_owned)
     };
@@ -339,12 +321,7 @@ async fn regions_by_fact(
 }
 
 /// Checks that all nodes have the agents that a set requires, in suitable versions.
-async fn needs(
-    set: &NodeSet,
-    nodes: &[Identity],
-    client: &mut Client,
-    console: &mut Console,
-) -> Result<(), String> {
+async fn needs(set: &NodeSet, nodes: &[Identity], session: &mut Session<'_>) -> Result<(), String> {
     if set.needs.is_empty() {
         return Ok(());
     }
@@ -355,8 +332,8 @@ async fn needs(
         })?;
         ranges.insert(agent.as_str(), wanted);
     }
-    let main = client.config.main_collective.clone();
-    let answers = ask(&main, nodes, "agent_inventory", Map::new(), client, console).await?;
+    let main = session.client.config.main_collective.clone();
+    let answers = ask(&main, nodes, "agent_inventory", Map::new(), session).await?;
     for node in nodes {
         let Some(data) = answers.get(node.as_str()) else {
             return Err(format!("{node} does not report its agents"));

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use antiphon_errors::Exit;
 use antiphon_output::document::sorted;
 use antiphon_playbook::{
     Group, Name, Rollout, Step, Steps, Values, Wave, Work, place, remaining_waves, waves,
@@ -15,12 +16,14 @@ use serde_json::{Map, Value};
 use super::begin::{Prepared, find, own_region};
 use super::nodes::SearchContext;
 use super::{FileArgs, PlaybookError, TasksFromArgs, finish, pairs, read, wrong};
-use crate::cli::{ConnectArgs, FormatArgs, Verdict, client, job};
+use crate::cli::session::Session;
+use crate::cli::{ConnectArgs, FormatArgs, Verdict, client, end};
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::fabric::Missing;
 use crate::job::Access;
 use crate::missed::Missed;
+use crate::outcome::JobUse;
 use crate::playbook::{Playbook, Secrets, Setup, check, some_nodes};
 use crate::text::clean;
 
@@ -153,20 +156,21 @@ impl PlanArgs {
         self,
         console: &mut Console,
         environment: &Environment,
-    ) -> Result<Verdict, PlaybookError> {
+    ) -> Result<Exit, PlaybookError> {
         let config = || Ok(self.connect.profile(environment)?.config);
         let prepared = Prepared::new(&self.file, &self.tasks, config, environment).await?;
         let mut client = client(&self.connect, console, environment).await?;
-        let mut open = finish::open(&prepared, Access::Read, &client, console)?;
+        let session = &mut Session::new(&mut client, console);
+        let mut open = finish::open(&prepared, Access::Read, session)?;
         let context = SearchContext {
             folder: &prepared.folder,
             own_region: own_region(&self.connect, &prepared, environment)?,
             region_fact: self.region_fact.as_deref(),
         };
-        let found = find(&prepared, &context, &mut open, &mut client, console).await?;
+        let mut found = find(&prepared, &context, &mut open, session).await?;
         let begun = prepared.begun(&found, (&self.connect, &self.tasks), &client, environment);
         client.close().await;
-        let missing = found.missing;
+        let missing = found.shortfall.missing();
         let planned = outline(&prepared.playbook, &begun?.setup, &found.excluded)?;
         warn_of_missing_facts(&planned, console);
         if self.format.is_document() {
@@ -181,7 +185,13 @@ impl PlanArgs {
             let named = if self.verbose { usize::MAX } else { NAMED };
             console.print(&clean(&(text(&planned, named) + &missing.footer())))?;
         }
-        job::conclude_search(&open.job, found.shortfall, Ok(Verdict::Good), console)
+        open.job.narrow(&mut found.shortfall.missed);
+        Ok(end::with_result(
+            Verdict::Good,
+            &found.shortfall,
+            JobUse::Exceptions(&open.job),
+            console,
+        ))
     }
 }
 

@@ -1,11 +1,13 @@
 //! `antiphon playbook resume`, `undo` and `stop`.
 
+use antiphon_errors::Exit;
 use clap::{Args, ValueEnum};
 
 use super::begin::Running;
 use super::screen::Screen;
 use super::{PlaybookError, TasksFromArgs, finish, pairs};
-use crate::cli::{ConnectArgs, FormatArgs, Verdict, client};
+use crate::cli::session::Session;
+use crate::cli::{ConnectArgs, FormatArgs, client};
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::Job;
@@ -68,7 +70,7 @@ impl ResumeArgs {
         self,
         console: &mut Console,
         environment: &Environment,
-    ) -> Result<Verdict, PlaybookError> {
+    ) -> Result<Exit, PlaybookError> {
         self.take_over(TakeoverPurpose::GoOn, console, environment).await
     }
 
@@ -77,7 +79,7 @@ impl ResumeArgs {
         purpose: TakeoverPurpose,
         console: &mut Console,
         environment: &Environment,
-    ) -> Result<Verdict, PlaybookError> {
+    ) -> Result<Exit, PlaybookError> {
         let store = Store::of(environment)?;
         // The name of a run contains no `=`. So the first argument may already be an input.
         let (name, more) = match &self.run {
@@ -120,7 +122,8 @@ impl ResumeArgs {
             finish::reopen(&folder.omitted()?, &begun, console)?
         };
         let run = Running { playbook, folder, begun, inputs, tasks, job };
-        let verdict = run.drive(&mut client, console, &mut screen, |taken| match (done, purpose) {
+        let session = &mut Session::new(&mut client, console);
+        let exit = run.drive(session, &mut screen, |taken| match (done, purpose) {
             (true, _) => vec![Event::Undo],
             (false, _) if taken.is_new => vec![Event::Started],
             (false, TakeoverPurpose::GoOn) => {
@@ -131,10 +134,10 @@ impl ResumeArgs {
                 Event::Resumed { published: taken.published, decision },
             ],
         });
-        let verdict = verdict.await;
+        let exit = exit.await;
         client.close().await;
         drop(lock);
-        verdict
+        exit
     }
 }
 
@@ -143,7 +146,7 @@ impl UndoArgs {
         self,
         console: &mut Console,
         environment: &Environment,
-    ) -> Result<Verdict, PlaybookError> {
+    ) -> Result<Exit, PlaybookError> {
         self.resume.take_over(TakeoverPurpose::Undo, console, environment).await
     }
 }
@@ -153,7 +156,7 @@ impl StopArgs {
         self,
         console: &mut Console,
         environment: &Environment,
-    ) -> Result<Verdict, PlaybookError> {
+    ) -> Result<Exit, PlaybookError> {
         let (folder, begun) = Store::of(environment)?.find(self.run.as_deref())?;
         let run = &folder.id;
         if !folder.is_running() {
@@ -163,7 +166,7 @@ impl StopArgs {
                     console.say(&format!(
                         "{run} is not running; to undo its steps: antiphon playbook undo {run}"
                     ));
-                    Ok(Verdict::Partial)
+                    Ok(Exit::Problem)
                 }
                 State::Running | State::Good | State::Failed | State::Nobody => {
                     nothing(&folder, "has ended")
@@ -174,11 +177,11 @@ impl StopArgs {
         console.say(&format!(
             "{run} is stopping: it waits for the current step, then undoes the completed steps. Tasks that run on nodes continue"
         ));
-        Ok(Verdict::Good)
+        Ok(Exit::Good)
     }
 }
 
-fn nothing(folder: &Folder, state: &'static str) -> Result<Verdict, PlaybookError> {
+fn nothing(folder: &Folder, state: &'static str) -> Result<Exit, PlaybookError> {
     Err(PlaybookError::Nothing { run: folder.id.clone(), state })
 }
 

@@ -132,7 +132,7 @@ impl SimulatePlaybookArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> ExitCode {
-        end(self.simulate(regions, seeds, console, environment), console)
+        end(self.simulate(regions, seeds, console, environment).map(Verdict::exit), console)
     }
 
     fn simulate(

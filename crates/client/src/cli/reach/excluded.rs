@@ -8,8 +8,8 @@ use antiphon_output::human;
 use antiphon_wire::Identity;
 
 use super::{Purpose, Reach};
+use crate::cli::session::Session;
 use crate::client::{Client, ExchangeError};
-use crate::console::Console;
 use crate::reach::{Finding, about_routes};
 use crate::text::some_nodes;
 
@@ -22,20 +22,20 @@ impl Reach {
         &mut self,
         nodes: &mut Vec<Identity>,
         purpose: Purpose<'_>,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<(), ExchangeError> {
         let Some((agent, action)) = purpose.action else { return Ok(()) };
-        if nodes.iter().all(|node| client.region(node.as_str()).is_none()) {
+        if nodes.iter().all(|node| session.client.region(node.as_str()).is_none()) {
             return Ok(());
         }
         let excluded = match &self.excluded {
             Some(excluded) => excluded,
-            None => self.excluded.insert(excluded_regions(purpose, client).await?),
+            None => self.excluded.insert(excluded_regions(purpose, session.client).await?),
         };
         let mut counts = BTreeMap::<&String, u64>::new();
         nodes.retain(|node| {
-            let region = client.region(node.as_str()).and_then(|region| excluded.get(region));
+            let region =
+                session.client.region(node.as_str()).and_then(|region| excluded.get(region));
             let Some(region) = region else { return true };
             *counts.entry(region).or_default() += 1;
             self.unmeant.insert(node.to_string());
@@ -47,7 +47,7 @@ impl Reach {
         self.shortfall.missed.excluded_regions.extend(counts.keys().copied().cloned());
         let describe = |(region, count)| format!("{} of {region}", human::count(count, "node"));
         let parts: Vec<_> = counts.into_iter().map(describe).collect();
-        console.say(&format!(
+        session.console.say(&format!(
             "note: left out {}, because your region's policy does not export {agent} {action} there",
             some_nodes(parts.iter().map(String::as_str), NAMED)
         ));

@@ -10,8 +10,8 @@ use crate::cli::CommandError;
 use crate::cli::answering::answering;
 use crate::cli::discovery::Found;
 use crate::cli::reach::Purpose;
+use crate::cli::session::Session;
 use crate::client::Client;
-use crate::console::Console;
 use crate::job::{Job, Kind};
 use crate::reach::{Audience, Finding, Judgement, about_last_request, about_routes};
 use crate::rpc::Batches;
@@ -29,16 +29,15 @@ pub(super) struct Request<'a> {
 pub(super) async fn take(
     found: &mut Found,
     Request { purpose, batches, job }: Request<'_>,
-    client: &mut Client,
-    console: &mut Console,
+    session: &mut Session<'_>,
 ) -> Result<Vec<Identity>, CommandError> {
     let has_batches = batches.is_some_and(|batches| batches.size < found.nodes.len());
     let may_ping = job.is_named() || found.is_listed || has_batches;
     if found.have_answered || found.nodes.is_empty() || !may_ping {
         return Ok(Vec::new());
     }
-    let intent = purpose.intent(client);
-    let routes = match about_routes(client, intent, purpose.collective, &mut drop).await? {
+    let intent = purpose.intent(session.client);
+    let routes = match about_routes(session.client, intent, purpose.collective, &mut drop).await? {
         Finding::Judged(routes) => Some(routes),
         Finding::Unanswered(_) | Finding::Unneeded => None,
     };
@@ -54,26 +53,26 @@ pub(super) async fn take(
         return Ok(Vec::new());
     }
     // A signing service may refuse the ping, and still allow the action.
-    let pinged = answering(found.nodes.clone(), purpose.collective, client, console).await;
+    let pinged = answering(found.nodes.clone(), purpose.collective, session).await;
     let Ok((mut present, absent)) = pinged else { return Ok(Vec::new()) };
     found.reach.excluded = routes.as_ref().map(|routes| routes.excluded_regions());
-    found.reach.leave_out_excluded(&mut present, purpose, client, console).await?;
+    found.reach.leave_out_excluded(&mut present, purpose, session).await?;
     found.nodes.retain(|node| !found.reach.unmeant.contains(node.as_str()));
     if absent.is_empty() || !spares_absent {
         return Ok(Vec::new());
     }
     if let Some(routes) = &routes
-        && !has_ping_arrived(routes, purpose, client).await?
+        && !has_ping_arrived(routes, purpose, session.client).await?
     {
         return Ok(Vec::new());
     }
     found.nodes = present;
     // Only the ping is on its way, so the warning must not claim that the action may still run.
-    if let Some(ping) = &mut client.last_sent {
+    if let Some(ping) = &mut session.client.last_sent {
         ping.kind = RequestKind::Discovery;
     }
-    found.reach.examine_last_request(Audience::Selected, purpose, client, console).await;
-    console.warn(&format!(
+    found.reach.examine_last_request(Audience::Selected, purpose, session).await;
+    session.console.warn(&format!(
         "listed nodes that answer no ping are not asked: {}; finish the job when they are back",
         absent.len()
     ));

@@ -1,21 +1,23 @@
 //! Plans and sends the request of `antiphon req`.
 
+use antiphon_errors::Exit;
 use antiphon_wire::{Filter, Identity};
 use serde_json::{Map, Value};
 
 use super::super::discovery::{Found, Way};
-use super::super::job::{Advice, Ending, OpenJob};
+use super::super::job::OpenJob;
 use super::super::names::plain_names;
 use super::super::progress::call_with_bar;
-use super::super::{CommandError, Verdict, job};
+use super::super::{CommandError, Verdict, end, job};
 use super::{ReqArgs, absent};
+use crate::cli::session::Session;
 use crate::client::Client;
 use crate::config::Config;
-use crate::console::Console;
 use crate::ddl::{Action, AgentDdl, find};
 use crate::discovery::Wanted;
 use crate::job::{Access, Acting, State, Work};
 use crate::limit::Limit;
+use crate::outcome::Run;
 use crate::reach::Audience;
 use crate::render::{self, Context, Show, Style};
 use crate::results::{Results, Stats};
@@ -68,58 +70,58 @@ impl ReqArgs {
     pub(super) async fn ask(
         &self,
         plan: &Plan,
-        client: &mut Client,
-        console: &mut Console,
-    ) -> Result<Verdict, CommandError> {
+        session: &mut Session<'_>,
+    ) -> Result<Exit, CommandError> {
         if plan.is_for_any_node() {
-            if let Some(option) = job::given_option(client) {
+            if let Some(option) = job::given_option(session.client) {
                 let problem = format!("{} is a service, which any node may answer", self.agent);
                 return Err(CommandError::Option { option, problem });
             }
             let mut found = Found::default();
-            let result = self.send(plan, &mut found, &[], client, console).await;
-            return found.reach.shortfall.conclude(result, console);
+            let verdict = self.send(plan, &mut found, &[], session).await?;
+            return Ok(found.end(verdict, session.console));
         }
-        let way = self.discovery.way(&client.config, &client.sources, &plan.wanted, console)?;
+        let way = self.discovery.way_in(&plan.wanted, session)?;
         let mut open =
-            job::open(self.work(plan, &way, client).await?, Access::Append, client, console)?;
+            job::open(self.work(plan, &way, session.client).await?, Access::Append, session)?;
         let mut found = if open.job.is_idle() {
             Found::default()
         } else {
-            self.nodes(plan, way, &mut open, client, console).await?
+            self.nodes(plan, way, &mut open, session).await?
         };
         let mut job = open.job;
         // The nodes of a region that is lost from here on have been asked, or are held back.
-        let has_gap = found.has_gap();
+        let has_gap = found.reach.shortfall.has_gap();
         job.begin(&found.nodes, Acting::Action)?;
         let had_nodes = !found.nodes.is_empty();
         let mut absent = Vec::new();
         if self.reply_to.is_none() {
-            let purpose = self.discovery.purpose(client, &plan.wanted);
+            let purpose = self.discovery.purpose(session.client, &plan.wanted);
             let request = absent::Request { purpose, batches: self.batch.batches(), job: &job };
-            absent = Box::pin(absent::take(&mut found, request, client, console)).await?;
+            absent = Box::pin(absent::take(&mut found, request, session)).await?;
             job.settle(&found.reach.unmeant)?;
-            if client.stop.is_cancelled() {
+            if session.client.stop.is_cancelled() {
                 return Err(CommandError::Interrupted);
             }
         }
         // An export rule has left out all nodes of a list.
         if had_nodes && found.nodes.is_empty() && absent.is_empty() && !job.has_history() {
             job.discard();
-            return Err(found.no_nodes());
+            return Err(found.fail(CommandError::NoNodes, session.console));
         }
         if self.agent != HARMLESS_AGENT && !found.nodes.is_empty() {
-            job::store(&mut job, client);
+            job::store(&mut job, session.client);
         }
-        client.job = job;
+        session.client.job = job;
         let result = if found.nodes.is_empty() && absent.is_empty() {
-            self.print_empty(plan, &found, client, console)
+            self.print_empty(plan, &found, session)
         } else {
-            self.send(plan, &mut found, &absent, client, console).await
+            self.send(plan, &mut found, &absent, session).await
         };
-        let job = std::mem::take(&mut client.job);
-        let advice = Advice::of_command(plan.limit, has_gap || job.has_unasked());
-        job::conclude(job, Ending::of(&found, advice), result, client, console)
+        let job = std::mem::take(&mut session.client.job);
+        let offer = job::offer(plan.limit, has_gap || job.has_unasked());
+        let run = Run { offer, is_playbook: false, is_cut_short: false };
+        end::with_job(result, &found.reach.shortfall, job, run, session)
     }
 
     async fn work(&self, plan: &Plan, way: &Way, client: &Client) -> Result<Work, CommandError> {
@@ -139,15 +141,19 @@ impl ReqArgs {
         &self,
         plan: &Plan,
         found: &Found,
-        client: &Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         if self.format.is_document() {
             let results = self.empty_results();
-            let context = found.context(client);
-            console.print(&self.text(&results, &plan.action, context, console.style))?;
+            let context = found.context(session.client);
+            session.console.print(&self.text(
+                &results,
+                &plan.action,
+                context,
+                session.console.style,
+            ))?;
         }
-        Ok(found.verdict(Verdict::Good))
+        Ok(Verdict::Good)
     }
 
     fn empty_results(&self) -> Results {
@@ -165,33 +171,29 @@ impl ReqArgs {
         plan: &Plan,
         found: &mut Found,
         absent: &[Identity],
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         let is_service = plan.is_for_any_node();
         let nodes = std::mem::take(&mut found.nodes);
-        let request = self.call(plan, (!is_service).then_some(&nodes), client);
-        let purpose = self.discovery.purpose(client, &plan.wanted);
+        let request = self.call(plan, (!is_service).then_some(&nodes), session.client);
+        let purpose = self.discovery.purpose(session.client, &plan.wanted);
         if let Some(reply_to) = &self.reply_to {
-            let id = send_only(client, &request, reply_to).await?;
+            let id = send_only(session.client, &request, reply_to).await?;
             // This command expects no answers, so later ones must not report their absence.
-            nodes.iter().for_each(|node| client.job.set_result(node.as_str(), State::Done));
-            console.print(&format!("{id}\n"))?;
+            nodes.iter().for_each(|node| session.client.job.set_result(node.as_str(), State::Done));
+            session.console.print(&format!("{id}\n"))?;
             // The replies go elsewhere, so only receipts show that the nodes were reached.
             if is_service {
-                found
-                    .reach
-                    .examine_last_request(Audience::Selected, purpose, client, console)
-                    .await;
+                found.reach.examine_last_request(Audience::Selected, purpose, session).await;
             } else {
                 let silent = nodes.iter().map(Identity::as_str).collect();
-                found.explain_silence(silent, purpose, client, console).await;
+                found.explain_silence(silent, purpose, session).await;
             }
-            return Ok(found.verdict(Verdict::Good));
+            return Ok(Verdict::Good);
         }
         let bar = !self.no_progress && !self.is_terse();
         let mut results = if is_service || !nodes.is_empty() {
-            call_with_bar(client, &request, bar, console).await?
+            call_with_bar(session.client, &request, bar, session.console).await?
         } else {
             self.empty_results()
         };
@@ -201,20 +203,20 @@ impl ReqArgs {
         }
         if !is_service {
             let silent = results.stats.no_responses.iter().map(String::as_str).collect();
-            found.explain_silence(silent, purpose, client, console).await;
+            found.explain_silence(silent, purpose, session).await;
         } else if results.replies.is_empty() {
-            found.reach.examine_last_request(Audience::Service, purpose, client, console).await;
+            found.reach.examine_last_request(Audience::Service, purpose, session).await;
         }
         results.stats.discovered += absent.len();
         results.stats.no_responses.extend(absent.iter().map(ToString::to_string));
         let mut verdict = Verdict::of(&results.stats);
-        let context = found.context(client);
-        let mut text = self.text(&results, &plan.action, context, console.style);
+        let context = found.context(session.client);
+        let mut text = self.text(&results, &plan.action, context, session.console.style);
         if self.senders {
-            (text, verdict) = plain_names(text.lines(), verdict, console);
+            (text, verdict) = plain_names(text.lines(), verdict, session.console);
         }
-        console.print(&text)?;
-        Ok(found.verdict(verdict))
+        session.console.print(&text)?;
+        Ok(verdict)
     }
 
     /// Returns the nodes to ask. There are none only if the job has none left among those that were found.
@@ -223,18 +225,20 @@ impl ReqArgs {
         plan: &Plan,
         way: Way,
         open: &mut OpenJob,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
-        let way = self.discovery.for_job(way, &open.job, client, &plan.wanted).await?;
-        let mut found = self.discovery.follow(way, client, &plan.wanted, console).await?;
+        let way = self.discovery.for_job(way, &open.job, session.client, &plan.wanted).await?;
+        let mut found = self.discovery.follow(way, &plan.wanted, session).await?;
         if !self.is_terse() {
             let (method, count) = (&found.method, found.nodes.len());
-            console.say(&format!("Discovering nodes using the {method} method .... {count}"));
+            session
+                .console
+                .say(&format!("Discovering nodes using the {method} method .... {count}"));
         }
-        job::select(open, &mut found, &mut Vec::new(), client, console)?;
+        job::select(open, &mut found, &mut Vec::new(), session)?;
         if let Some(limit) = plan.limit {
-            found.nodes = limit.apply(found.nodes, self.batch.pick(client.config.limit_random));
+            found.nodes =
+                limit.apply(found.nodes, self.batch.pick(session.client.config.limit_random));
         }
         Ok(found)
     }

@@ -3,10 +3,11 @@
 use indicatif::ProgressBar;
 
 use super::super::{CommandError, FormatArgs, Verdict};
+use crate::cli::progress::new_bar;
+use crate::cli::session::Session;
 use crate::console::Console;
 use crate::render::{Context, TaskRun};
 use crate::tasks::{Event, Outcome, State, TaskId};
-use crate::{cli::progress::new_bar, client::Client};
 
 /// A progress bar. It is hidden if it is not wanted, or if standard error is not a terminal.
 pub(super) struct Bar {
@@ -69,7 +70,7 @@ pub(super) fn report(
     outcomes: &[Outcome],
     own_region: &str,
     display: Display,
-    (client, console): (&Client, &mut Console),
+    Session { client, console, .. }: &mut Session<'_>,
 ) -> Result<Verdict, CommandError> {
     let region = |outcome: &Outcome| client.region(outcome.node.as_str()).unwrap_or(own_region);
     let placed = outcomes.iter().map(|outcome| (region(outcome).to_owned(), outcome));

@@ -57,7 +57,7 @@ impl ListArgs {
             console.print(&self.text(entries))?;
             Ok(Verdict::Good)
         });
-        conclude(result, console)
+        conclude(result.map(Verdict::exit), console)
     }
 
     async fn entries(&self, environment: &Environment) -> Result<Vec<Entry>, CommandError> {

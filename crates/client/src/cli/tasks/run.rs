@@ -5,27 +5,29 @@ mod input;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use antiphon_errors::Exit;
 use antiphon_playbook::Mask;
 use antiphon_wire::Identity;
 use clap::Args;
 use serde_json::{Value, json};
 
 use super::super::discovery::Found;
-use super::super::job::{Advice, Ending};
 use super::super::options::seconds;
 use super::super::{
     BatchArgs, CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
-    job, prepare_action, region, with_client,
+    end, job, prepare_action, public_result, region, with_client,
 };
 use super::TaskSourceArgs;
 use super::follow::{Bar, Display, report};
+use crate::cli::session::Session;
 use crate::client::Client;
 use crate::config::Config;
 use crate::console::Console;
 use crate::discovery::Wanted;
 use crate::environment::Environment;
-use crate::job::{Access, Acting, Attempt, Work};
+use crate::job::{Access, Acting, Work};
 use crate::limit::Limit;
+use crate::outcome;
 use crate::tasks::{self, AGENT, Inputs, Noop, Outcome, Run, Task, TaskId, TaskName};
 
 /// Options of `antiphon tasks run`.
@@ -110,9 +112,7 @@ impl RunArgs {
         {
             return conclude(Err(error), console);
         }
-        let work = async |client: &mut Client, console: &mut Console| {
-            self.on_nodes(&plan, client, console).await
-        };
+        let work = async |session: &mut Session<'_>| self.on_nodes(&plan, session).await;
         with_client(&self.connect, console, environment, work).await
     }
 
@@ -128,7 +128,7 @@ impl RunArgs {
         environment: &Environment,
     ) -> Result<Verdict, CommandError> {
         let plan = self.plan(&client.config, console, environment).await?;
-        self.on_nodes(&plan, client, console).await
+        public_result(self.on_nodes(&plan, &mut Session::new(client, console)).await?)
     }
 
     async fn plan(
@@ -155,14 +155,9 @@ impl RunArgs {
         Ok(Plan { task, inputs, limit: self.batch.limit()?, region })
     }
 
-    async fn on_nodes(
-        &self,
-        plan: &Plan,
-        client: &mut Client,
-        console: &mut Console,
-    ) -> Result<Verdict, CommandError> {
+    async fn on_nodes(&self, plan: &Plan, session: &mut Session<'_>) -> Result<Exit, CommandError> {
         let Plan { task, inputs, limit, .. } = plan;
-        let wanted = self.filter.wanted_for(AGENT, "run_no_wait", &client.config)?;
+        let wanted = self.filter.wanted_for(AGENT, "run_no_wait", &session.client.config)?;
         let run = Run {
             id: TaskId::random().map_err(tasks::TaskError::from)?,
             task,
@@ -173,42 +168,40 @@ impl RunArgs {
             timeout: self.timeout,
         };
         run.check().map_err(tasks::TaskError::from)?;
-        let way = self.discovery.way(&client.config, &client.sources, &wanted, console)?;
+        let way = self.discovery.way_in(&wanted, session)?;
         let work = Work {
             action: format!("task {}{}", task.name, if self.noop { " noop" } else { "" }),
-            selection: job::selection_of_command(&wanted, &way, &self.batch, client).await?,
+            selection: job::selection_of_command(&wanted, &way, &self.batch, session.client)
+                .await?,
             inputs: json!([inputs.values, run.run_as, run.environment]),
         };
-        let mut open = job::open(work, Access::Append, client, console)?;
+        let mut open = job::open(work, Access::Append, session)?;
         let mut chosen = Chosen { wanted: &wanted, found: Found::default(), absent: Vec::new() };
         let Chosen { found, absent, .. } = &mut chosen;
         if !open.job.is_idle() {
-            let way = self.discovery.for_job(way, &open.job, client, &wanted).await?;
-            (*found, *absent) =
-                self.discovery.follow_to_answering(way, client, &wanted, console).await?;
-            job::select(&mut open, found, absent, client, console)?;
+            let way = self.discovery.for_job(way, &open.job, session.client, &wanted).await?;
+            (*found, *absent) = self.discovery.follow_to_answering(way, &wanted, session).await?;
+            job::select(&mut open, found, absent, session)?;
         }
         let mut job = open.job;
         if let Some(limit) = limit {
-            let pick = self.batch.pick(client.config.limit_random);
+            let pick = self.batch.pick(session.client.config.limit_random);
             found.nodes = limit.apply(std::mem::take(&mut found.nodes), pick);
         }
         found.nodes.sort();
-        let has_gap = found.has_gap() || !absent.is_empty();
+        let has_gap = found.reach.shortfall.has_gap() || !absent.is_empty();
         job.begin(&found.nodes, Acting::Task(run.id.request_id().clone()))?;
         if !found.nodes.is_empty() {
-            job::store(&mut job, client);
+            job::store(&mut job, session.client);
         }
-        client.job = job;
-        let result = self.run_and_report(plan, &run, &mut chosen, client, console).await;
-        let job = std::mem::take(&mut client.job);
-        let advice = Advice::of_command(*limit, has_gap || job.has_unasked());
-        let mut ending = Ending::of(&chosen.found, advice);
-        // These nodes stay askable, but their download has failed, or their region was lost.
-        if job.has_unasked() {
-            ending.attempt = Attempt::Partial;
-        }
-        job::conclude(job, ending, result, client, console)
+        session.client.job = job;
+        let result = self.run_and_report(plan, &run, &mut chosen, session).await;
+        let job = std::mem::take(&mut session.client.job);
+        // Nodes stay unasked if their download has failed, or their region was lost.
+        let is_cut_short = job.has_unasked();
+        let offer = job::offer(*limit, has_gap || is_cut_short);
+        let run = outcome::Run { offer, is_playbook: false, is_cut_short };
+        end::with_job(result, &chosen.found.reach.shortfall, job, run, session)
     }
 
     async fn run_and_report(
@@ -216,27 +209,30 @@ impl RunArgs {
         plan: &Plan,
         run: &Run<'_>,
         Chosen { wanted, found, absent }: &mut Chosen<'_>,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
-        let region = region::name(plan.region.as_deref(), client).await;
+        let region = region::name(plan.region.as_deref(), session.client).await;
         let count = found.nodes.len();
         let mut outcomes = Vec::new();
         if count > 0 {
-            console.say(&format!("Running {} on {count} nodes, task id {}", run.task.name, run.id));
-            outcomes = self.all(run, &found.nodes, client, console).await?;
+            session
+                .console
+                .say(&format!("Running {} on {count} nodes, task id {}", run.task.name, run.id));
+            outcomes = self.all(run, &found.nodes, session).await?;
         }
         let silent = outcomes.iter().filter(|outcome| outcome.state == tasks::State::Silent);
         let unheard = silent.map(|outcome| outcome.node.as_str()).collect();
         found
-            .explain_silence(unheard, self.discovery.purpose(client, wanted), client, console)
+            .explain_silence(unheard, self.discovery.purpose(session.client, wanted), session)
             .await;
         mask(&mut outcomes, run.inputs);
         outcomes.extend(absent.drain(..).map(Outcome::absent));
-        let display =
-            Display { format: self.format, all: self.verbose, context: found.context(client) };
-        let verdict = report(&run.id, &outcomes, &region, display, (client, console))?;
-        Ok(found.verdict(verdict))
+        let display = Display {
+            format: self.format,
+            all: self.verbose,
+            context: found.context(session.client),
+        };
+        report(&run.id, &outcomes, &region, display, session)
     }
 
     /// Runs or starts the task on all nodes. All nodes download the files first, so that a server
@@ -246,16 +242,16 @@ impl RunArgs {
         &self,
         run: &Run<'_>,
         nodes: &[Identity],
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
     ) -> Result<Vec<Outcome>, CommandError> {
         let mut bar =
-            Bar::new(nodes.len(), !self.no_progress && !self.format.is_document(), console);
-        let mut show = |event: tasks::Event<'_>| bar.show(&event, console);
+            Bar::new(nodes.len(), !self.no_progress && !self.format.is_document(), session.console);
+        let mut show = |event: tasks::Event<'_>| bar.show(&event, session.console);
         let outcomes = match self.background {
-            true => tasks::start_all(client, run, nodes, &mut show).await,
+            true => tasks::start_all(session.client, run, nodes, &mut show).await,
             false => {
-                tasks::run_in_batches(client, run, nodes, self.batch.batches(), &mut show).await
+                tasks::run_in_batches(session.client, run, nodes, self.batch.batches(), &mut show)
+                    .await
             }
         };
         bar.finish();

@@ -96,7 +96,7 @@ impl ShowArgs {
             console.print(&self.text(&task))?;
             Ok(Verdict::Good)
         });
-        conclude(result, console)
+        conclude(result.map(Verdict::exit), console)
     }
 
     async fn task(&self, environment: &Environment) -> Result<Task, CommandError> {

@@ -2,13 +2,16 @@
 
 use std::process::ExitCode;
 
+use antiphon_errors::Exit;
 use clap::Args;
 
 use super::super::{
-    CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, with_client,
+    CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, public_result,
+    with_client,
 };
 use super::follow::{Bar, Display, report};
 use crate::cli::region;
+use crate::cli::session::Session;
 use crate::client::Client;
 use crate::console::Console;
 use crate::environment::Environment;
@@ -45,9 +48,7 @@ pub struct StatusArgs {
 impl StatusArgs {
     /// Asks the nodes for the state of the task and prints it.
     pub async fn run(self, console: &mut Console, environment: &Environment) -> ExitCode {
-        let work = async |client: &mut Client, console: &mut Console| {
-            self.status(client, console, environment).await
-        };
+        let work = async |session: &mut Session<'_>| self.in_session(session, environment).await;
         with_client(&self.connect, console, environment, work).await
     }
 
@@ -63,50 +64,61 @@ impl StatusArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Verdict, CommandError> {
-        let configured = self.connect.configured_region(&client.config, environment)?;
-        let wanted = self.filter.wanted_for(AGENT, "task_status", &client.config)?;
-        let mut found = self.discovery.nodes(client, &wanted, console).await?;
+        public_result(self.in_session(&mut Session::new(client, console), environment).await?)
+    }
+
+    async fn in_session(
+        &self,
+        session: &mut Session<'_>,
+        environment: &Environment,
+    ) -> Result<Exit, CommandError> {
+        let configured = self.connect.configured_region(&session.client.config, environment)?;
+        let wanted = self.filter.wanted_for(AGENT, "task_status", &session.client.config)?;
+        let mut found = self.discovery.nodes(&wanted, session).await?;
         // The task may never have run on the missed nodes.
         found.reach.shortfall.is_for_all = false;
         let (collective, nodes) = (&wanted.collective, &found.nodes);
         if nodes.is_empty() {
-            found.reach.shortfall.report(console);
-            return Err(found.no_nodes());
+            return Err(found.fail(CommandError::NoNodes, session.console));
         }
         let mut trouble = |event: Event<'_>| {
             if let Event::Trouble(trouble) = event {
-                console.warn(trouble);
+                session.console.warn(trouble);
             }
         };
-        let mut outcomes = tasks::look(client, &self.id, collective, nodes, &mut trouble).await?;
+        let mut outcomes =
+            tasks::look(session.client, &self.id, collective, nodes, &mut trouble).await?;
         let silent = outcomes.iter().filter(|outcome| outcome.state == State::Silent);
         let silent = silent.map(|outcome| outcome.node.as_str()).collect();
         found
-            .explain_silence(silent, self.discovery.purpose(client, &wanted), client, console)
+            .explain_silence(silent, self.discovery.purpose(session.client, &wanted), session)
             .await;
         let asked = outcomes.len();
         outcomes.retain(|outcome| outcome.state != State::NotRun);
         if outcomes.is_empty() {
             let unknown = CommandError::UnknownTask { id: self.id.clone(), nodes: asked };
-            found.reach.shortfall.report(console);
-            return Err(found.reach.empty_result(unknown));
+            return Err(found.fail(unknown, session.console));
         }
         let running = outcomes.iter().filter(|outcome| outcome.state == State::Running);
         let running: Vec<_> = running.map(|outcome| outcome.node.clone()).collect();
         if self.wait && !running.is_empty() {
-            let mut bar = Bar::new(running.len(), !self.no_progress, console);
-            let mut show = |event: Event<'_>| bar.show(&event, console);
+            let mut bar = Bar::new(running.len(), !self.no_progress, session.console);
+            let mut show = |event: Event<'_>| bar.show(&event, session.console);
             let followed =
-                tasks::follow(client, &self.id, collective, &running, None, &mut show).await;
+                tasks::follow(session.client, &self.id, collective, &running, None, &mut show)
+                    .await;
             bar.finish();
             outcomes.retain(|outcome| outcome.state != State::Running);
             outcomes.extend(followed?);
             outcomes.sort_by(|outcome, other| outcome.node.cmp(&other.node));
         }
-        let region = region::name(configured.as_deref(), client).await;
-        let display =
-            Display { format: self.format, all: self.verbose, context: found.context(client) };
-        let verdict = report(&self.id, &outcomes, &region, display, (client, console))?;
-        found.reach.shortfall.conclude(Ok(found.verdict(verdict)), console)
+        let region = region::name(configured.as_deref(), session.client).await;
+        let display = Display {
+            format: self.format,
+            all: self.verbose,
+            context: found.context(session.client),
+        };
+        let verdict = report(&self.id, &outcomes, &region, display, session)?;
+        Ok(found.end(verdict, session.console))
     }
 }

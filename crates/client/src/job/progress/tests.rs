@@ -136,23 +136,22 @@ fn search_that_changes_nothing_stores_nothing() {
 #[test]
 fn standing_follows_the_worst_node_and_the_open_regions() {
     use Standing::{Finished, Troubled, Waiting};
-    for (state, ap, complete, partial) in [
-        (State::Done, Some(0), Finished, Finished),
-        (State::LeftOut, Some(0), Finished, Finished),
-        (State::Missed, Some(0), Waiting, Troubled),
-        (State::Done, Some(1), Waiting, Troubled),
-        (State::Done, None, Waiting, Troubled),
-        (State::Failed, Some(0), Troubled, Troubled),
-        (State::Silent, Some(0), Troubled, Troubled),
-        (State::Running, Some(0), Troubled, Troubled),
+    for (state, ap, expected) in [
+        (State::Done, Some(0), Finished),
+        (State::LeftOut, Some(0), Finished),
+        (State::Missed, Some(0), Waiting),
+        (State::Done, Some(1), Waiting),
+        (State::Done, None, Waiting),
+        (State::Failed, Some(0), Troubled),
+        (State::Silent, Some(0), Troubled),
+        (State::Running, Some(0), Troubled),
     ] {
         let mut job = Progress::default();
         run(&mut job, &broadcast(&[("ap", ap)]), &["a"]);
         set(&mut job, &["b"], state);
-        let standings = [Attempt::Complete, Attempt::Partial].map(|attempt| job.standing(attempt));
-        assert_eq!(standings, [complete, partial], "{state:?}, {ap:?}");
+        assert_eq!(job.standing(), expected, "{state:?}, {ap:?}");
     }
-    assert_eq!(Progress::default().standing(Attempt::Complete), Waiting);
+    assert_eq!(Progress::default().standing(), Waiting);
 }
 
 #[test]

@@ -1,0 +1,28 @@
+//! The client and the console of one command.
+
+use std::collections::BTreeSet;
+
+use crate::client::Client;
+use crate::console::Console;
+use crate::text::clean_line;
+
+/// The means by which a command asks nodes, and talks to its user.
+pub(super) struct Session<'a> {
+    pub(super) client: &'a mut Client,
+    pub(super) console: &'a mut Console,
+    /// The notes that were printed. Limit: a few for each region.
+    notes: BTreeSet<String>,
+}
+
+impl<'a> Session<'a> {
+    pub(super) fn new(client: &'a mut Client, console: &'a mut Console) -> Self {
+        Self { client, console, notes: BTreeSet::new() }
+    }
+
+    /// Prints a note only once, although a playbook looks for nodes several times.
+    pub(super) fn note(&mut self, note: &str) {
+        if self.notes.insert(note.to_owned()) {
+            self.console.say(&format!("note: {}", clean_line(note)));
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! The exit code and the closing lines of `ping`, `find`, `facts`, `req`, `tasks` and playbooks. Pure.
+//!
+//! [`decide`] is the only place that chooses the exit code of such a command, unless an error has ended it.
+//!
+//! | code | with `--job` | without |
+//! |--:|---|---|
+//! | 0 | the job is finished | none of the following applies |
+//! | 1 | the job only waits for nodes or regions | `--strict` cannot show that it has missed no known node |
+//! | 2 | the job needs a person, or the run was cut short | a node has failed or is silent, or a region is missing |
+//! | 3 | – | no node has answered, and no region is missing |
+
+mod lines;
+mod verdict;
+
+use antiphon_errors::Exit;
+
+pub use verdict::Verdict;
+
+use crate::job::{Job, Kind, Standing, State};
+use crate::shortfall::Shortfall;
+
+/// The facts with which a command ends.
+#[derive(Debug)]
+pub(crate) struct Ending<'a> {
+    /// The results of the nodes that the command has asked.
+    pub(crate) nodes: Verdict,
+    pub(crate) shortfall: &'a Shortfall,
+    pub(crate) job: JobUse<'a>,
+    pub(crate) options: Options,
+}
+
+/// The way in which the user runs a command.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Options {
+    pub(crate) is_at_terminal: bool,
+    pub(crate) is_interrupted: bool,
+}
+
+/// The use that a command has made of a job.
+#[derive(Debug)]
+pub(crate) enum JobUse<'a> {
+    None,
+    /// The command only searches, and leaves out the nodes of this job.
+    Exceptions(&'a Job),
+    Run(JobRun<'a>),
+}
+
+/// A command that has worked on a job.
+#[derive(Debug)]
+pub(crate) struct JobRun<'a> {
+    pub(crate) job: &'a Job,
+    pub(crate) run: Run,
+    /// True if the command has `--strict`.
+    pub(crate) is_strict: bool,
+    /// The reason why the latest results are not in the job's file.
+    pub(crate) save_error: Option<String>,
+    /// The reason why a job without a name has no file to offer.
+    pub(crate) store_error: Option<String>,
+}
+
+/// The properties of a run that only its command knows.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Run {
+    pub(crate) offer: Offer,
+    pub(crate) is_playbook: bool,
+    /// True if the run has not asked all nodes that it had chosen.
+    pub(crate) is_cut_short: bool,
+}
+
+/// The need to print the option that finishes a job without a name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Offer {
+    /// A second run would be another job.
+    Never,
+    /// The command has missed nodes that it should have reached.
+    Always,
+    /// Only at a terminal or after a signal, because any message makes cron send mail.
+    IfWatched,
+}
+
+/// The end of a command.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Outcome {
+    pub(crate) exit: Exit,
+    /// The lines for standard error.
+    pub(crate) lines: Vec<String>,
+}
+
+/// Returns the exit code and the closing lines of a command.
+pub(crate) fn decide(ending: &Ending<'_>) -> Outcome {
+    let exit = match &ending.job {
+        JobUse::Run(run) if run.job.is_named() => exit_with_named_job(run, ending),
+        JobUse::None | JobUse::Exceptions(_) | JobUse::Run(_) => exit_without_named_job(ending),
+    };
+    Outcome { exit, lines: lines::closing(ending) }
+}
+
+/// Returns the exit code for the whole job. It has the results of this run's nodes too.
+fn exit_with_named_job(job_run: &JobRun<'_>, ending: &Ending<'_>) -> Exit {
+    let is_complete = !job_run.run.is_cut_short
+        && !ending.options.is_interrupted
+        && !ending.lacks_region_or_source();
+    match job_run.job.progress().standing() {
+        // The next run of the same line would not know that the job is finished.
+        Standing::Finished if job_run.save_error.is_some() => Exit::Problem,
+        Standing::Finished => Exit::Good,
+        Standing::Waiting if is_complete => Exit::Warning,
+        Standing::Waiting | Standing::Troubled => Exit::Problem,
+    }
+}
+
+fn exit_without_named_job(ending: &Ending<'_>) -> Exit {
+    match ending.nodes {
+        // Nodes of the missing region might have answered.
+        Verdict::Nobody if ending.shortfall.lacks_required_region() => Exit::Problem,
+        Verdict::Good if ending.lacks_region_or_source() => Exit::Problem,
+        Verdict::Good if ending.inherits_trouble() => Exit::Problem,
+        Verdict::Good if ending.fails_strict() => Exit::Warning,
+        Verdict::Good | Verdict::Partial | Verdict::Nobody | Verdict::Usage => ending.nodes.exit(),
+    }
+}
+
+impl Ending<'_> {
+    fn job(&self) -> Option<&Job> {
+        match &self.job {
+            JobUse::None => None,
+            JobUse::Exceptions(job) | JobUse::Run(JobRun { job, .. }) => Some(job),
+        }
+    }
+
+    /// Returns true if a source of nodes is silent, or a region is missing that the user does not accept.
+    fn lacks_region_or_source(&self) -> bool {
+        self.shortfall.lacks_required_region() || !self.shortfall.silent_sources.is_empty()
+    }
+
+    /// Returns true if the file of `--except` shows nodes that keep the command from succeeding.
+    fn inherits_trouble(&self) -> bool {
+        let Some(job) = self.job() else { return false };
+        let has = |state| job.earlier(state).next().is_some();
+        // A playbook may tolerate failures in its own run, but a later run must not hide them.
+        let is_playbook = matches!(&self.job, JobUse::Run(job_run) if job_run.run.is_playbook);
+        has(State::Silent) || (is_playbook && job.kind() == Kind::Continued && has(State::Failed))
+    }
+
+    /// Returns true if the command has `--strict`, and a known node was missed or may have been.
+    fn fails_strict(&self) -> bool {
+        let shortfall = self.shortfall;
+        let lacks_list = shortfall.lack_of_lists(|_| true).is_some();
+        if shortfall.is_strict && (shortfall.lacks_nodes() || lacks_list) {
+            return true;
+        }
+        // The gateways may have forgotten a node that the job of `--except` still waits for.
+        let JobUse::Run(JobRun { job, is_strict: true, .. }) = &self.job else { return false };
+        job.is_repeated() && job.earlier(State::Missed).next().is_some()
+    }
+}
