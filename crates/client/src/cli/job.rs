@@ -186,12 +186,16 @@ pub(super) fn add_search<'a>(
 ) -> Result<(), CommandError> {
     let Reach { coverage, shortfall, unmeant, .. } = reach;
     let scope = &job.progress().scope;
-    let may_fix_regions = job.is_named() && !scope.is_empty() && *coverage != Coverage::Unknown;
+    let may_fix_regions = job.is_named() && !scope.is_empty();
     if may_fix_regions && let Some(cause) = shortfall.lack_of_lists(|region| scope.contains(region))
     {
-        session
-            .console
-            .say(&format!("note: {cause}, so the job may finish without nodes that are down"));
+        if shortfall.is_strict {
+            session.console.warn(&format!(
+                "{cause}, so the job stays open; to finish it without one, omit --strict"
+            ));
+        } else if *coverage != Coverage::Unknown {
+            session.note(&format!("{cause}, so the job may finish without nodes that are down"));
+        }
     }
     let nodes = nodes.map(|node| (node, session.client.region(node.as_str()))).collect();
     job.add_search(&Search { nodes, missed: &shortfall.missed, coverage })?;

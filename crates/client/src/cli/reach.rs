@@ -74,7 +74,7 @@ impl Reach {
             && answered.iter().any(|node| session.client.region(node).is_none());
         reach.shortfall.is_unchecked = judgement.open_regions().is_empty() || lacks_own_region;
         reach.shortfall.missed = Missed::of(&judgement);
-        reach.coverage = coverage::of(&judgement, &reach.shortfall.missed);
+        reach.coverage = coverage::of(&judgement, &reach.shortfall);
         reach.unmeant = judgement.unmatched().clone();
         reach.excluded = Some(judgement.excluded_regions());
         reach.add(judgement, session);

@@ -25,6 +25,8 @@ pub(crate) enum Gap {
     Unreached,
     /// The latest search has missed at least so many known nodes, and the region has not named them.
     Unnamed(u64),
+    /// The latest search had `--strict`, and the region has no list of all its nodes.
+    Unlisted,
 }
 
 /// The part of the fleet that a search has seen.
@@ -121,6 +123,7 @@ impl Gap {
         match self {
             Self::Unreached => None,
             Self::Unnamed(nodes) => Some(nodes),
+            Self::Unlisted => Some(0),
         }
     }
 

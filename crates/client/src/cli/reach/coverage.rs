@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use crate::fabric::Missing;
 use crate::job::{Coverage, Gap};
-use crate::missed::Missed;
 use crate::reach::Judgement;
+use crate::shortfall::Shortfall;
 
 /// Returns the part of the fleet that a broadcast has seen.
-pub(super) fn of(judgement: &Judgement, missed: &Missed) -> Coverage {
+pub(super) fn of(judgement: &Judgement, shortfall: &Shortfall) -> Coverage {
     let Missing { regions: lost, away, sources } = &judgement.missing();
-    if !sources.is_empty() {
+    let Shortfall { missed, is_strict, is_unchecked, .. } = shortfall;
+    // With --strict, only a list shows that a region has no further nodes.
+    if !sources.is_empty() || (*is_strict && *is_unchecked) {
         return Coverage::Unknown;
     }
     // Without a gateway's answer, there are at most the routes from an admin API.
@@ -18,6 +20,8 @@ pub(super) fn of(judgement: &Judgement, missed: &Missed) -> Coverage {
     let reached = if is_guess { judgement.known_regions() } else { judgement.open_regions() };
     let searched = reached.into_iter().chain(judgement.excluded_regions());
     let mut gaps: BTreeMap<_, _> = searched.map(|region| (region, None)).collect();
+    let unlisted = missed.unlisted_regions.iter().filter(|_| *is_strict);
+    gaps.extend(unlisted.map(|region| (region.clone(), Some(Gap::Unlisted))));
     for (region, nodes) in &missed.nodes {
         // The replies of a region with a partial list always differ from it.
         let may_lack_some = nodes.uncertain && !missed.unlisted_regions.contains(region);

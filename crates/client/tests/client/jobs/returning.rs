@@ -69,6 +69,25 @@ async fn region_without_a_list_is_finished_with_a_note() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn strict_job_stays_open_until_a_region_has_a_list() {
+    let (site, _) = Site::listed(&["a", "b.far.us"]).await;
+    let line = format!("{FREEZE} --strict");
+    site.lists.forget("b.far.us");
+    assert_ends(
+        &site.run(&line, &[]).await,
+        1,
+        "no list of all nodes in us, so the job stays open",
+    );
+
+    site.lists.set(&["b.far.us"], Silent);
+    site.lists.set(&["down.far.us"], Disconnected);
+    assert_ends(&site.run(&line, &[]).await, 1, "Missed in us: down.far.us");
+
+    assert_eq!(site.run(&line, &[&site.write("gone", "down.far.us\n")]).await.code(), 0);
+    assert_eq!(site.acted(), ["a", "b.far.us"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn filter_that_no_returning_node_matches_finishes_no_job() {
     let (site, _) = Site::listed(&["plain1", "plain.far.us"]).await;
     site.lists.set(&["plain2"], Disconnected);
