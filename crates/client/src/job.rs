@@ -163,7 +163,6 @@ impl Job {
 
     /// Stops waiting for missed nodes that are alive, but for which the command is not meant.
     pub(crate) fn settle(&mut self, unmeant: &BTreeSet<String>) -> Result<(), JobError> {
-        self.current.retain(|node| !unmeant.contains(node.as_str()));
         // A narrower command shows nothing about the job's filter.
         if self.has_history() && !self.has_same_selection {
             return Ok(());
@@ -206,11 +205,16 @@ impl Job {
         Ok(count)
     }
 
-    /// Sets the nodes of the command, and the requests that count as asking them.
+    /// Adds nodes that have not been asked, unless the job has them already.
+    pub(crate) fn add(&mut self, nodes: &[Identity]) -> Result<(), JobError> {
+        self.write(self.progress.change(nodes.to_vec(), State::Missed, |state| state.is_none()))
+    }
+
+    /// Sets the nodes that the command is about to ask, and the requests that count as asking them.
     pub(crate) fn begin(&mut self, nodes: &[Identity], acting: Acting) -> Result<(), JobError> {
         self.current = nodes.iter().cloned().collect();
         self.acting = acting;
-        self.write(self.progress.change(nodes.to_vec(), State::Missed, |state| state.is_none()))
+        self.add(nodes)
     }
 
     /// Returns true if the command has not asked all of its nodes.

@@ -63,8 +63,6 @@ pub(crate) struct JobRun<'a> {
 pub(crate) struct Run {
     pub(crate) offer: Offer,
     pub(crate) is_playbook: bool,
-    /// True if the run has not asked all nodes that it had chosen.
-    pub(crate) is_cut_short: bool,
 }
 
 /// The need to print the option that finishes a job without a name.
@@ -97,7 +95,8 @@ pub(crate) fn decide(ending: &Ending<'_>) -> Outcome {
 
 /// Returns the exit code for the whole job. It has the results of this run's nodes too.
 fn exit_with_named_job(job_run: &JobRun<'_>, ending: &Ending<'_>) -> Exit {
-    let is_complete = !job_run.run.is_cut_short
+    // Nodes stay unasked if their region is lost between batches, or their download fails.
+    let is_complete = !job_run.job.has_unasked()
         && !ending.options.is_interrupted
         && !ending.lacks_region_or_source();
     match job_run.job.progress().standing() {

@@ -159,7 +159,7 @@ pub(super) fn conclude(
 ) -> Result<Exit, PlaybookError> {
     let is_good = report.state == State::Good;
     let offer = if omitted.can_be_finished && is_good { Offer::Always } else { Offer::IfWatched };
-    let run = Run { offer, is_playbook: true, is_cut_short: !is_good };
+    let run = Run { offer, is_playbook: true };
     end::with_job(result, &omitted.shortfall(), job, run, session)
 }
 

@@ -92,7 +92,7 @@ impl ReqArgs {
         let mut job = open.job;
         // The nodes of a region that is lost from here on have been asked, or are held back.
         let has_gap = found.reach.shortfall.has_gap();
-        job.begin(&found.nodes, Acting::Action)?;
+        job.add(&found.nodes)?;
         let had_nodes = !found.nodes.is_empty();
         let mut absent = Vec::new();
         if self.reply_to.is_none() {
@@ -109,6 +109,7 @@ impl ReqArgs {
             job.discard();
             return Err(found.fail(CommandError::NoNodes, session.console));
         }
+        job.begin(&found.nodes, Acting::Action)?;
         if self.agent != HARMLESS_AGENT && !found.nodes.is_empty() {
             job::store(&mut job, session.client);
         }
@@ -119,8 +120,8 @@ impl ReqArgs {
             self.send(plan, &mut found, &absent, session).await
         };
         let job = std::mem::take(&mut session.client.job);
-        let offer = job::offer(plan.limit, has_gap || job.has_unasked());
-        let run = Run { offer, is_playbook: false, is_cut_short: false };
+        let offer = job::offer(plan.limit, has_gap || !absent.is_empty() || job.has_unasked());
+        let run = Run { offer, is_playbook: false };
         end::with_job(result, &found.reach.shortfall, job, run, session)
     }
 

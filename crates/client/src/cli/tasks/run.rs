@@ -197,10 +197,8 @@ impl RunArgs {
         session.client.job = job;
         let result = self.run_and_report(plan, &run, &mut chosen, session).await;
         let job = std::mem::take(&mut session.client.job);
-        // Nodes stay unasked if their download has failed, or their region was lost.
-        let is_cut_short = job.has_unasked();
-        let offer = job::offer(*limit, has_gap || is_cut_short);
-        let run = outcome::Run { offer, is_playbook: false, is_cut_short };
+        let offer = job::offer(*limit, has_gap || job.has_unasked());
+        let run = outcome::Run { offer, is_playbook: false };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)
     }
 
