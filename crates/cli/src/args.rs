@@ -59,6 +59,9 @@ pub struct Cli {
     /// The time after which that job expires.
     #[arg(skip)]
     pub job_expires: Option<Duration>,
+    /// The number of failed and silent nodes beyond which such a command sends no further batch.
+    #[arg(skip)]
+    pub stop_at: Option<String>,
 }
 
 impl Cli {
@@ -85,9 +88,10 @@ impl Cli {
         let strict = missing::is_strict(&matches);
         let except = except::read(&matches);
         let (job, job_expires) = (job::name(&matches), job::expires(&matches));
+        let stop_at = job::stop_at(&matches);
         let cli =
             Self::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))?;
-        Ok(Self { allow_missing_regions, strict, except, job, job_expires, ..cli })
+        Ok(Self { allow_missing_regions, strict, except, job, job_expires, stop_at, ..cli })
     }
 }
 

@@ -31,6 +31,7 @@ pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
         environment.except = cli.except;
         environment.job = cli.job;
         environment.job_expires = cli.job_expires;
+        environment.stop_at = cli.stop_at;
         environment
     };
     let ask = |ask| choria::run(ask, environment());

@@ -33,7 +33,10 @@ pub use discovery::DiscoveryArgs;
 pub use error::CommandError;
 pub use facts::FactsArgs;
 pub use find::FindArgs;
-pub use jobs::{JobArgs, JobDocument, JobsArgs, JobsCommand, JobsDocument, RetryArgs};
+pub use jobs::{
+    DismissArgs, JobArgs, JobDocument, JobsArgs, JobsCommand, JobsDocument, RetryArgs,
+    RetryNodesArgs,
+};
 pub use link::{LINK_NAME, answer_choria, run_link};
 pub use missing::{ExpectedRegions, PingedNodes};
 pub use options::{ConnectArgs, FilterArgs, FormatArgs};

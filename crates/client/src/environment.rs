@@ -36,6 +36,11 @@ pub struct Environment {
     pub job: Option<String>,
     /// The time after which that job expires. By default seven days.
     pub job_expires: Option<Duration>,
+    /// The number or percentage of failed and silent nodes beyond which `req` and `tasks run` send no
+    /// further batch.
+    pub stop_at: Option<String>,
+    /// The words of the command line after the program's name, for advice. Empty if they are not known.
+    arguments: Vec<String>,
 }
 
 impl Environment {
@@ -54,7 +59,13 @@ impl Environment {
         let logical_folder = std::env::var_os("PWD").map(PathBuf::from).filter(|logical| {
             logical.is_absolute() && logical.canonicalize().is_ok_and(|target| target == folder)
         });
-        Self { root, logical_folder, own_input: true, ..Self::new(variables, folder) }
+        let arguments = std::env::args_os().skip(1).map(|word| word.into_string().ok());
+        let arguments = arguments.collect::<Option<_>>().unwrap_or_default();
+        Self { root, logical_folder, own_input: true, arguments, ..Self::new(variables, folder) }
+    }
+
+    pub(crate) fn arguments(&self) -> &[String] {
+        &self.arguments
     }
 
     /// Returns the working folder with its symbolic links, as Choria sees it.

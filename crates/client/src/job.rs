@@ -4,38 +4,48 @@
 //! to a stored [`mod@file`], in which each node is marked as asked before its request is published.
 //! [`folder`] limits these files.
 
+mod amend;
+mod brakes;
 mod error;
 mod file;
 mod folder;
 mod header;
+mod labels;
 mod name;
+mod nodes;
 mod open;
 mod progress;
 mod record;
+mod results;
 mod scope;
 mod selection;
+mod state;
 mod summary;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use antiphon_wire::{Identity, RequestId};
+use antiphon_wire::Identity;
 
+use brakes::Brakes;
 pub use error::JobError;
 use file::JobFile;
 pub(crate) use file::{Access, Content};
 pub(crate) use folder::{Folder, is_stored};
-pub(crate) use header::Definition;
 use header::Header;
+pub(crate) use header::{Definition, Inputs};
 pub(crate) use name::JobName;
 pub(crate) use open::{JobSettings, Work};
+use progress::is_askable;
 pub(crate) use progress::{Progress, Search, Standing};
-pub use record::NodeCounts;
-pub(crate) use record::State;
-use record::{NODES_MAX, Names, Record};
+use record::{Label, NODES_MAX, Names, Record};
+use results::Unsaved;
+pub(crate) use results::{Acting, NodeResult};
 pub(crate) use scope::{Coverage, Gap, Scope};
 pub(crate) use selection::{FabricMarks, Selection};
+pub use state::NodeCounts;
+pub(crate) use state::{Reason, State};
 pub use summary::{JobSummary, OpenRegion};
 
 use crate::missed::Missed;
@@ -55,11 +65,13 @@ pub(crate) struct Job {
     has_same_selection: bool,
     progress: Progress,
     file: Option<JobFile>,
-    /// The results that are not in the file yet. Limit: the nodes in `current`.
-    unsaved: BTreeMap<Identity, State>,
-    /// The nodes for which the command is meant.
+    unsaved: Unsaved,
+    /// The different messages of nodes that the command has stored, in a limited number.
+    messages: BTreeSet<String>,
+    /// The nodes that the command has chosen to ask.
     current: BTreeSet<Identity>,
     acting: Acting,
+    brakes: Brakes,
 }
 
 /// The way in which a command has come to its job.
@@ -75,19 +87,6 @@ pub(crate) enum Kind {
         /// True if the command has created the job.
         is_new: bool,
     },
-}
-
-/// The requests of a command that make nodes act.
-#[derive(Debug, Default)]
-pub(crate) enum Acting {
-    #[default]
-    None,
-    /// All requests. A node's reply is its result.
-    Action,
-    /// The start of a task. A node that has only downloaded its files may be asked again.
-    Task(RequestId),
-    /// All requests. The results are known when the run ends.
-    Playbook,
 }
 
 impl Job {
@@ -122,9 +121,16 @@ impl Job {
         Some(JobSummary::new(self.path()?, &self.progress))
     }
 
-    /// Returns true if the command has no reason to look for nodes.
+    /// Returns true if the command has no reason to look for nodes, because it could ask none.
     pub(crate) fn is_idle(&self) -> bool {
-        self.is_named() && !self.progress.needs_search()
+        let progress = &self.progress;
+        if progress.hold.is_some() || self.excess_failures().is_some() {
+            return true;
+        }
+        // A region that returns may raise a limit that is a percentage.
+        let stays_at_limit =
+            self.is_at_limit() && progress.scope.is_empty() && progress.retried().next().is_none();
+        self.is_named() && (!progress.needs_search() || stays_at_limit)
     }
 
     pub(crate) fn excludes(&self, node: &Identity) -> bool {
@@ -132,7 +138,8 @@ impl Job {
     }
 
     fn excludes_name(&self, node: &str) -> bool {
-        self.progress.state_by_name(node).map_or(self.is_named(), |state| state != State::Missed)
+        let state = self.progress.state_by_name(node);
+        if self.is_named() { !state.is_some_and(State::is_waiting) } else { !is_askable(state) }
     }
 
     /// Returns true if the command continues the job, and looks for exactly its nodes.
@@ -161,13 +168,41 @@ impl Job {
         self.write(self.progress.after_search(search))
     }
 
-    /// Stops waiting for missed nodes that are alive, but for which the command is not meant.
-    pub(crate) fn settle(&mut self, unmeant: &BTreeSet<String>) -> Result<(), JobError> {
+    /// Stops waiting for nodes that are alive, but for which the command is not meant. Returns them.
+    pub(crate) fn settle(
+        &mut self,
+        nodes: &BTreeSet<String>,
+        reason: Reason,
+    ) -> Result<Vec<Identity>, JobError> {
         // A narrower command shows nothing about the job's filter.
         if self.has_history() && !self.has_same_selection {
-            return Ok(());
+            return Ok(Vec::new());
         }
-        self.write(self.progress.without(unmeant))
+        let leaving = self.progress.leaving(nodes, reason);
+        self.write(self.progress.change(leaving.clone(), State::LeftOut(reason), |_| true))?;
+        Ok(leaving)
+    }
+
+    /// Lets a job whose search has met no gateway search all regions again. Nodes keep their states.
+    pub(crate) fn reopen(&mut self) -> Result<(), JobError> {
+        self.write(vec![Record::Reopened])
+    }
+
+    /// Notes further regions that the job has reached.
+    pub(crate) fn cover(&mut self, regions: BTreeSet<&str>) -> Result<(), JobError> {
+        self.write(Vec::from_iter(self.progress.cover(regions.into_iter())))
+    }
+
+    /// Stores the regions of the nodes that are still open, so that they can be dismissed with their region.
+    pub(crate) fn locate<'a>(
+        &mut self,
+        region_of: impl Fn(&str) -> Option<&'a str>,
+    ) -> Result<(), JobError> {
+        let moved = self.progress.in_states(State::is_open).filter_map(|node| {
+            let region = region_of(node.as_str())?;
+            (self.progress.regions.of(node) != Some(region)).then_some((node, region))
+        });
+        self.write(Label::for_all(moved).map(Record::Located).collect())
     }
 
     /// Leaves out the nodes of a user's list, which also dismisses failed, silent and missed ones.
@@ -177,8 +212,10 @@ impl Job {
         nodes: Vec<Identity>,
         mut entries: Vec<Identity>,
     ) -> Result<(), JobError> {
-        let mut records =
-            self.progress.change(nodes, State::LeftOut, |state| state != Some(State::Done));
+        let is_unsettled = |state: State| state.is_open() || state.has_dropped_out();
+        let mut records = self
+            .progress
+            .change(nodes, State::LeftOut(Reason::Listed), |state| state.is_none_or(is_unsettled));
         entries.retain(|entry| self.progress.state(entry).is_none());
         if !entries.is_empty() {
             records.push(Record::Unchecked(Names(entries)));
@@ -197,17 +234,9 @@ impl Job {
         self.write(self.progress.change(nodes, state, is_askable))
     }
 
-    /// Lets the next command ask the nodes in a state. Returns their number.
-    pub(crate) fn release(&mut self, state: State) -> Result<usize, JobError> {
-        let nodes: Vec<_> = self.progress.in_state(state).cloned().collect();
-        let count = nodes.len();
-        self.write(self.progress.change(nodes, State::Missed, |_| true))?;
-        Ok(count)
-    }
-
-    /// Adds nodes that have not been asked, unless the job has them already.
+    /// Notes that the command is meant for nodes that it may ask.
     pub(crate) fn add(&mut self, nodes: &[Identity]) -> Result<(), JobError> {
-        self.write(self.progress.change(nodes.to_vec(), State::Missed, |state| state.is_none()))
+        self.write(self.progress.change(nodes.to_vec(), State::Missed, is_askable))
     }
 
     /// Sets the nodes that the command is about to ask, and the requests that count as asking them.
@@ -227,90 +256,6 @@ impl Job {
         self.progress.in_state(state).filter(|node| !self.current.contains(*node))
     }
 
-    /// Returns true if a request makes the nodes of this job act.
-    pub(crate) fn is_acting(&self, id: &RequestId) -> bool {
-        match &self.acting {
-            Acting::None => false,
-            Acting::Action | Acting::Playbook => true,
-            Acting::Task(start) => start == id,
-        }
-    }
-
-    /// Returns true if a request starts the task that is this job.
-    pub(crate) fn is_task(&self, id: &RequestId) -> bool {
-        matches!(&self.acting, Acting::Task(start) if start == id)
-    }
-
-    /// Notes a request that is about to be published, and waits until that is on the disk. The request
-    /// must not be published after an error.
-    pub(crate) fn on_send(
-        &mut self,
-        id: &RequestId,
-        nodes: &[Identity],
-        ttl: Duration,
-    ) -> Result<(), JobError> {
-        if !self.is_acting(id) {
-            return Ok(());
-        }
-        let mut records = vec![Record::RequestsExpireMs(now_ms().saturating_add(millis(ttl)))];
-        records.extend(self.progress.change(nodes.to_vec(), State::Silent, is_askable));
-        self.write(records)
-    }
-
-    /// Notes the reply to a request. `result` is what the reply shows by itself.
-    pub(crate) fn on_reply(&mut self, id: &RequestId, sender: &str, result: State) {
-        match &self.acting {
-            Acting::Action => self.set_result(sender, result),
-            // A node also refuses a task that it has started already.
-            Acting::Task(start) if start == id && result == State::Done => {
-                self.set_result(sender, State::Running);
-            }
-            Acting::None | Acting::Task(_) | Acting::Playbook => {}
-        }
-    }
-
-    /// Notes the result of a node, which the next write includes. It counts only if the command has asked
-    /// that node, because names in replies are not verified.
-    pub(crate) fn set_result(&mut self, node: &str, result: State) {
-        let Some(node) = self.current.get(node) else { return };
-        let may_change = match self.progress.state(node) {
-            Some(State::Silent | State::Running) => true,
-            // Two machines may answer with one name.
-            Some(State::Done) => result == State::Failed,
-            Some(State::Failed | State::Missed | State::LeftOut) | None => false,
-        };
-        if may_change {
-            self.progress.apply(&Record::of(result, vec![node.clone()]));
-            self.unsaved.insert(node.clone(), result);
-        }
-    }
-
-    /// Marks all nodes of the command as asked, on behalf of the run of a playbook.
-    pub(crate) fn reserve(&mut self, run: &str) -> Result<(), JobError> {
-        let nodes = self.current.iter().cloned().collect();
-        let mut records = vec![Record::RunBegun(run.to_owned())];
-        records.extend(self.progress.change(nodes, State::Silent, is_askable));
-        self.write(records)
-    }
-
-    /// Returns true if the silent nodes may be those of this run. Files of 0.5.0 do not name it.
-    pub(crate) fn has_reserved(&self, run: &str) -> bool {
-        self.definition().is_none() || self.progress.runs.contains(run)
-    }
-
-    /// Replaces the reservation of the command's nodes by their results.
-    pub(crate) fn end_run(
-        &mut self,
-        run: &str,
-        result: impl Fn(&Identity) -> State,
-    ) -> Result<(), JobError> {
-        let reserved = self.progress.in_state(State::Silent);
-        let results = reserved.filter(|node| self.current.contains(*node));
-        let mut records = Record::for_all(results.map(|node| (node.clone(), result(node))));
-        records.push(Record::RunEnded(run.to_owned()));
-        self.write(records)
-    }
-
     /// Writes the latest results to the stored file, if there is one.
     pub(crate) fn save(&mut self) -> Result<(), JobError> {
         self.write(Vec::new())
@@ -328,16 +273,14 @@ impl Job {
     }
 
     /// Stores records, and then applies them.
-    fn write(&mut self, mut records: Vec<Record>) -> Result<(), JobError> {
+    fn write(&mut self, records: Vec<Record>) -> Result<(), JobError> {
         let nodes = records.iter().filter_map(Record::nodes).flat_map(|(_, nodes)| nodes);
         let new = nodes.filter(|node| self.progress.state(node).is_none()).count();
         if self.progress.len() + new > NODES_MAX {
             return Err(JobError::TooLarge { max: NODES_MAX as u64, unit: "nodes" });
         }
         if let Some(file) = &mut self.file {
-            let results = self.unsaved.iter().map(|(node, state)| (node.clone(), *state));
-            records.splice(..0, Record::for_all(results));
-            match file.append(&records) {
+            match file.append(self.unsaved.records().iter().chain(&records)) {
                 Ok(()) => {}
                 // The command goes on, so the file would soon show asked nodes as missed.
                 Err(error) if self.kind == Kind::Unnamed => {
@@ -346,7 +289,7 @@ impl Job {
                 Err(error) => return Err(error),
             }
         }
-        self.unsaved.clear();
+        self.unsaved = Unsaved::default();
         records.iter().for_each(|record| self.progress.apply(record));
         Ok(())
     }
@@ -365,8 +308,4 @@ pub(crate) fn date(at_ms: u64) -> String {
 
 fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-}
-
-fn is_askable(state: Option<State>) -> bool {
-    state.is_none_or(|state| state == State::Missed)
 }

@@ -52,12 +52,17 @@ impl FromStr for Limit {
 }
 
 impl Limit {
+    /// Returns the most nodes to ask of so many.
+    pub(crate) fn of(self, nodes: usize) -> usize {
+        match self {
+            Self::Count(count) => count,
+            Self::Percent(percent) => (nodes * usize::from(percent) / 100).max(1),
+        }
+    }
+
     /// Returns the nodes to ask.
     pub fn apply(self, mut nodes: Vec<Identity>, pick: Pick) -> Vec<Identity> {
-        let keep = match self {
-            Self::Count(count) => count,
-            Self::Percent(percent) => (nodes.len() * usize::from(percent) / 100).max(1),
-        };
+        let keep = self.of(nodes.len());
         nodes.sort();
         if let Pick::Random { seed } = pick {
             shuffle(&mut nodes, seed);

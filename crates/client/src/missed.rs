@@ -74,6 +74,14 @@ impl Missed {
         self.nodes.values().flat_map(MissedInRegion::names)
     }
 
+    /// Returns the region of each missed node.
+    pub(crate) fn regions_by_node(&self) -> BTreeMap<&str, &str> {
+        let regions = self.nodes.iter();
+        regions
+            .flat_map(|(region, nodes)| nodes.names().map(|name| (name, region.as_str())))
+            .collect()
+    }
+
     /// Removes the names for which a command is not meant.
     pub(crate) fn retain(&mut self, is_meant: impl Fn(&str) -> bool) {
         self.nodes.retain(|_, region| {

@@ -6,14 +6,16 @@
 //! |--:|---|---|
 //! | 0 | the job is finished | none of the following applies |
 //! | 1 | the job only waits for nodes or regions | `--strict` cannot show that it has missed no known node |
-//! | 2 | the job needs a person, or the run was cut short | a node has failed or is silent, or a region is missing |
+//! | 2 | a node has failed or may have, the job is held, or the run was cut short | a node has failed or is silent, or a region is missing |
 //! | 3 | – | no node has answered, and no region is missing |
 
 mod lines;
+mod steps;
 mod verdict;
 
 use antiphon_errors::Exit;
 
+pub(crate) use steps::steps;
 pub use verdict::Verdict;
 
 use crate::job::{Job, Kind, Standing, State};
@@ -109,6 +111,10 @@ fn exit_with_named_job(job_run: &JobRun<'_>, ending: &Ending<'_>) -> Exit {
 }
 
 fn exit_without_named_job(ending: &Ending<'_>) -> Exit {
+    // Nodes that were not asked might have answered.
+    if ending.is_stopped() {
+        return Exit::Problem;
+    }
     match ending.nodes {
         // Nodes of the missing region might have answered.
         Verdict::Nobody if ending.shortfall.lacks_required_region() => Exit::Problem,
@@ -127,6 +133,14 @@ impl Ending<'_> {
         }
     }
 
+    /// Returns true if failures keep the command from asking further nodes, by `--stop-at` or a hold.
+    fn is_stopped(&self) -> bool {
+        let JobUse::Run(JobRun { job, .. }) = &self.job else { return false };
+        let progress = job.progress();
+        (job.excess_failures().is_some() && job.has_unasked())
+            || (progress.hold.is_some() && !progress.is_finished())
+    }
+
     /// Returns true if a source of nodes is silent, or a region is missing that the user does not accept.
     fn lacks_region_or_source(&self) -> bool {
         self.shortfall.lacks_required_region() || !self.shortfall.silent_sources.is_empty()
@@ -138,7 +152,10 @@ impl Ending<'_> {
         let has = |state| job.earlier(state).next().is_some();
         // A playbook may tolerate failures in its own run, but a later run must not hide them.
         let is_playbook = matches!(&self.job, JobUse::Run(job_run) if job_run.run.is_playbook);
-        has(State::Silent) || (is_playbook && job.kind() == Kind::Continued && has(State::Failed))
+        has(State::Silent)
+            || (is_playbook
+                && job.kind() == Kind::Continued
+                && (has(State::Failed) || has(State::Passed)))
     }
 
     /// Returns true if the command has `--strict`, and a known node was missed or may have been.
@@ -150,6 +167,9 @@ impl Ending<'_> {
         }
         // The gateways may have forgotten a node that the job of `--except` still waits for.
         let JobUse::Run(JobRun { job, is_strict: true, .. }) = &self.job else { return false };
-        job.is_repeated() && job.earlier(State::Missed).next().is_some()
+        job.is_repeated()
+            && [State::Missed, State::Absent]
+                .iter()
+                .any(|state| job.earlier(*state).next().is_some())
     }
 }

@@ -11,7 +11,7 @@ use crate::connection::ConnectionError;
 use crate::ddl::AgentDdl;
 use crate::discovery::Continue;
 use crate::error::one_line;
-use crate::job::State;
+use crate::job::{NodeResult, State};
 use crate::reach::RouteWatch;
 use crate::request::{Ask, new_request_id};
 use crate::results::{Results, RpcReply, Stats};
@@ -197,7 +197,12 @@ impl<'a, 'c> Run<'a, 'c> {
         let Call { collective, ddl, action, .. } = self.call;
         let mut routes = RouteWatch::new(collective, &ddl.metadata.name, action);
         let mut needs_pause = false;
-        for (index, group) in self.groups().into_iter().enumerate() {
+        let groups = self.groups();
+        for (index, &group) in groups.iter().enumerate() {
+            if self.exchange.has_too_many_failures() {
+                groups.iter().skip(index).for_each(|unsent| self.withdraw(*unsent));
+                break;
+            }
             if std::mem::take(&mut needs_pause) && !self.exchange.pause(pause).await {
                 break;
             }
@@ -229,6 +234,15 @@ impl<'a, 'c> Run<'a, 'c> {
         Ok(())
     }
 
+    /// Removes the nodes of a batch that is not sent from the statistics, where they would look silent.
+    fn withdraw(&mut self, group: Targets<'_>) {
+        let Targets::Nodes(nodes) = group else { return };
+        let stats = &mut self.results.stats;
+        for node in nodes {
+            stats.discovered -= usize::from(stats.no_responses.remove(node.as_str()));
+        }
+    }
+
     async fn send(&mut self, group: Targets<'_>) -> Result<(), CallError> {
         let ask = Ask {
             collective: self.call.collective,
@@ -255,8 +269,9 @@ impl<'a, 'c> Run<'a, 'c> {
                 Next::Answer { transport, .. } => match transport.reply() {
                     Ok(reply) => self.enter(RpcReply::read(&reply), progress),
                     Err(error) => {
-                        self.exchange
-                            .note_reply(transport.sender().unwrap_or_default(), State::Failed);
+                        let message = "its reply is invalid".to_owned();
+                        let result = NodeResult { state: State::Failed, message };
+                        self.exchange.note_reply(transport.sender().unwrap_or_default(), result);
                         let sender = clean(transport.sender().unwrap_or("an unnamed node"));
                         progress(Progress::Trouble(&format!(
                             "invalid reply from {sender}: {error}"
@@ -277,7 +292,15 @@ impl<'a, 'c> Run<'a, 'c> {
             let trouble = format!("ignored a reply from {}: too many replies", reply.sender);
             return progress(Progress::Trouble(&trouble));
         }
-        let result = if reply.status.is_ok() { State::Done } else { State::Failed };
+        let result = if reply.status.is_ok() {
+            State::Done.into()
+        } else {
+            let message = Some(reply.message.as_str()).filter(|text| !text.is_empty());
+            NodeResult {
+                state: State::Failed,
+                message: message.unwrap_or(reply.status.text()).to_owned(),
+            }
+        };
         self.exchange.note_reply(&reply.sender, result);
         stats.count(&reply);
         replies.push(reply);

@@ -32,6 +32,7 @@ pub use follow::{follow, look};
 pub use id::{TaskId, TaskIdError};
 pub use outcome::{Outcome, State};
 pub use request::{LimitError, Run};
+pub(crate) use run::secrets;
 pub use run::{Event, TaskError, download, run, run_in_batches, start, start_all};
 pub use source::{Source, SourceError};
 

@@ -41,4 +41,4 @@ pub use run::{
 };
 pub use simulate::{ANSWER, Reach, Simulated, Trial, Trouble};
 pub use template::{Values, as_text};
-pub use waves::{Group, Wave, place, remaining_waves, waves};
+pub use waves::{Group, Wave, check_regions_have_waves, place, remaining_waves, waves};

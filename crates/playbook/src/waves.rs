@@ -78,15 +78,7 @@ pub fn waves(rollout: &Rollout, fleet: &Fleet, nodes: &[Name]) -> Result<Vec<Wav
             ));
         }
     }
-    if !rollout.regions.contains(&Wanted::Rest) {
-        let reached: BTreeSet<_> = named(rollout).collect();
-        let missed: Vec<_> = here.keys().filter(|region| !reached.contains(region)).collect();
-        if let Some(missed) = missed.first() {
-            return Err(format!(
-                "region {missed:?} has nodes, but is in no wave: add it or rest to regions"
-            ));
-        }
-    }
+    check_regions_have_waves(rollout, fleet, nodes)?;
     if let Some(by) = &rollout.by {
         let fact = &by.fact;
         let values: BTreeSet<_> = nodes.iter().filter_map(|node| fleet.fact(fact, node)).collect();
@@ -102,6 +94,25 @@ pub fn waves(rollout: &Rollout, fleet: &Fleet, nodes: &[Name]) -> Result<Vec<Wav
         }
     }
     Ok(remaining_waves(rollout, fleet, nodes))
+}
+
+/// Checks that each of the nodes is in some wave.
+pub fn check_regions_have_waves(
+    rollout: &Rollout,
+    fleet: &Fleet,
+    nodes: &[Name],
+) -> Result<(), String> {
+    let here = by_region(fleet, nodes);
+    if !rollout.regions.contains(&Wanted::Rest) {
+        let reached: BTreeSet<_> = named(rollout).collect();
+        let missed: Vec<_> = here.keys().filter(|region| !reached.contains(region)).collect();
+        if let Some(missed) = missed.first() {
+            return Err(format!(
+                "region {missed:?} has nodes, but is in no wave: add it or rest to regions"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the waves for the remaining nodes. Regions without remaining nodes are left out.

@@ -11,7 +11,7 @@ use super::{DOWN, Fleet, INSTALL, NOT_CONNECTED, PATIENCE, times_run};
 /// A condition that the third node of each region does not meet.
 const FILTER: &str = "role!=web";
 /// The loop of the manual, which repeats its arguments.
-const UNTIL: &str = r#"until "$@"; do [ $? -gt 2 ] && exit 9; sleep 1; done"#;
+const UNTIL: &str = r#"until "$@"; do code=$?; [ $code -gt 2 ] && exit $code; sleep 1; done"#;
 const CRASHED: &str = "n1.eu.example.net";
 const ACTIONS: [&str; 3] = ["disable", "run_no_wait", "install"];
 
@@ -107,17 +107,18 @@ async fn failed_playbook_is_retried_only_where_it_has_not_succeeded() {
     assert!(fleet.expect(&limited, 64).await.err.contains("without a limit"));
 
     set_hook("test ! -e second && touch second");
-    assert!(fleet.expect(&line, 2).await.err.contains("1 done; left: 1 failed, 4 missed"));
+    assert!(fleet.expect(&line, 2).await.err.contains("; left: 1 passed, 4 missed"));
+    fleet.expect("jobs retry install", 0).await;
     set_hook("kill -9 $PPID");
     assert_eq!(fleet.user.run(&line).await.code, None);
     assert!(fleet.expect(&line, 2).await.err.contains("antiphon playbook resume install-"));
     assert!(fleet.expect("jobs retry install --silent", 64).await.err.contains("interrupted run"));
     set_hook("");
     let resumed = fleet.expect("playbook resume --after-crash again", 2).await;
-    assert!(resumed.err.contains("5 done; left: 1 failed\n"), "{resumed:#?}");
+    assert!(resumed.err.contains("5 done in eu, us; left: 1 passed\n"), "{resumed:#?}");
     fleet.assert_each_ran_once("install");
 
-    fleet.expect("jobs retry install", 0).await;
+    fleet.expect("jobs retry install n2.eu.example.net", 0).await;
     let last = fleet.expect(&format!("{line} -o json"), 0).await;
     let report: serde_json::Value = serde_json::from_str(&last.out).unwrap();
     assert_eq!((&report["regions"]["eu"], &report["job"]["finished"]), (&1.into(), &true.into()));

@@ -1,5 +1,5 @@
-//! The options `--job` and `--expires`. Like that of [`super::missing`], they are no fields of the
-//! client's arguments.
+//! The options `--job`, `--expires` and `--stop-at`. Like that of [`super::missing`], they are no fields
+//! of the client's arguments.
 
 use std::time::Duration;
 
@@ -9,12 +9,20 @@ use super::missing::values;
 
 const NAME: &str = "job_name";
 const EXPIRES: &str = "job_expires";
+const STOP_AT: &str = "stop_at";
 
 /// Adds the options to a subcommand of `antiphon`, where they apply.
 pub(super) fn add(command: Command) -> Command {
     match command.get_name() {
-        "req" => command.args(options()),
-        "playbook" | "tasks" => command.mut_subcommands(|inner| {
+        "req" => command.args(options()).arg(stop_at_option()),
+        "tasks" => command.mut_subcommands(|inner| {
+            if inner.get_name() == "run" {
+                inner.args(options()).arg(stop_at_option())
+            } else {
+                inner
+            }
+        }),
+        "playbook" => command.mut_subcommands(|inner| {
             if inner.get_name() == "run" { inner.args(options()) } else { inner }
         }),
         _ => command,
@@ -27,6 +35,16 @@ pub(super) fn name(matches: &ArgMatches) -> Option<String> {
 
 pub(super) fn expires(matches: &ArgMatches) -> Option<Duration> {
     values(matches, EXPIRES).pop()
+}
+
+pub(super) fn stop_at(matches: &ArgMatches) -> Option<String> {
+    values(matches, STOP_AT).pop()
+}
+
+fn stop_at_option() -> Arg {
+    Arg::new(STOP_AT).long("stop-at").value_name("N").help(
+        "Send no further batch while more than N nodes are failed or silent: 0, 10 or 5%; needs --batch or --job",
+    )
 }
 
 fn options() -> [Arg; 2] {

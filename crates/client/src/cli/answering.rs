@@ -1,11 +1,14 @@
-//! Pings nodes that were only listed.
+//! Pings nodes by their names.
 
 use std::collections::BTreeSet;
 
 use antiphon_wire::{Collective, Identity};
 
 use super::{CommandError, progress::call_with_bar};
+use crate::cli::reach::Purpose;
 use crate::cli::session::Session;
+use crate::client::{Client, ExchangeError, Targets};
+use crate::discovery::{Continue, Pong, ping_until_quiet};
 use crate::rpcutil::Rpcutil;
 
 /// Pings nodes. Returns those that answer, and the others. The answers also show the regions of the
@@ -23,4 +26,27 @@ pub(super) async fn answering(
     let replies = call_with_bar(session.client, &ping, false, session.console).await?.replies;
     let answered: BTreeSet<_> = replies.iter().map(|reply| reply.sender.as_str()).collect();
     Ok(nodes.into_iter().partition(|node| answered.contains(node.as_str())))
+}
+
+/// Returns those of the nodes that answer a discovery without a filter. Unlike [`answering`], this needs
+/// no right to call an agent.
+pub(super) async fn alive(
+    nodes: &[Identity],
+    Purpose { collective, timeout, .. }: Purpose<'_>,
+    client: &mut Client,
+) -> Result<Vec<Identity>, ExchangeError> {
+    if nodes.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut awaited: BTreeSet<_> = nodes.iter().cloned().collect();
+    let mut alive = Vec::new();
+    let mut add = |pong| {
+        if let Pong::Answer { sender, .. } = pong {
+            alive.extend(awaited.take(sender.as_str()));
+        }
+        if awaited.is_empty() { Continue::No } else { Continue::Yes }
+    };
+    ping_until_quiet(client, collective, Targets::Nodes(nodes), (timeout, timeout), &mut add)
+        .await?;
+    Ok(alive)
 }

@@ -48,7 +48,9 @@ pub(super) fn with_job<E>(
     session: &mut Session<'_>,
 ) -> Result<Exit, E> {
     let client = &*session.client;
-    let save_error = job.close().err().map(|error| one_line(&error));
+    let missed = shortfall.missed.regions_by_node();
+    let located = job.locate(|node| client.region(node).or_else(|| missed.get(node).copied()));
+    let save_error = located.and_then(|()| job.close()).err().map(|error| one_line(&error));
     // The job may have no file yet, because its action changes nothing, or the first attempt has failed.
     let needs_file = run.offer == Offer::Always && job.progress().excludes_any();
     let settings =

@@ -1,35 +1,36 @@
 //! The options `--job` and `--except`: opens the job of a command, and chooses its nodes.
 
+mod named;
 mod revisit;
+mod search;
 mod selection;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use antiphon_output::human;
+use antiphon_playbook::Count;
 use antiphon_text::read_text;
 use antiphon_wire::Identity;
 
 pub(super) use revisit::Revisit;
+pub(super) use search::{add_retried, add_search, select};
 pub(super) use selection::{selection, selection_of_command};
 
-use super::CommandError;
-use super::discovery::Found;
-use super::reach::Reach;
+use super::region;
+use super::{BatchArgs, CommandError};
 use crate::cli::session::Session;
 use crate::client::Client;
 use crate::console::Console;
 use crate::discovery::{DiscoveryError, Excluded, ListFormat, OwnEntries, near_matches};
-use crate::job::{
-    Access, Coverage, Job, JobName, JobSettings, Kind, Search, State, Work, date, is_stored, now_ms,
-};
+use crate::job::{Access, Acting, Job, JobSettings, State, Work, is_stored};
 use crate::limit::Limit;
 use crate::outcome::Offer;
 use crate::text::some_nodes;
 
 pub(super) const EXCEPT: &str = "--except";
 pub(super) const JOB: &str = "--job";
+pub(super) const STOP_AT: &str = "--stop-at";
 
 /// The maximum number of entries without a match to name.
 const UNMATCHED_NAMED: usize = 5;
@@ -48,12 +49,12 @@ struct Exceptions<'a> {
 }
 
 /// Returns the job of a command that acts, or that plans to.
-pub(super) fn open(
+pub(super) async fn open(
     work: Work,
     access: Access,
     session: &mut Session<'_>,
 ) -> Result<OpenJob, CommandError> {
-    let Some(settings) = &session.client.job_settings else {
+    let Some(settings) = &session.client.job_settings.clone() else {
         return Ok(OpenJob { job: Job::unnamed(work), ..OpenJob::default() });
     };
     let exceptions = Exceptions::read(settings, session.console)?;
@@ -62,7 +63,9 @@ pub(super) fn open(
             let problem = format!("{} is the file of a job, but {JOB} names one", path.display());
             return Err(CommandError::Option { option: EXCEPT, problem });
         }
-        (Some(name), None) => open_named(&name.parse()?, &work, settings, session.console)?,
+        (Some(name), None) => {
+            Box::pin(named::open(&name.parse()?, &work, settings, session)).await?
+        }
         (None, Some(path)) => {
             let (job, has_other_inputs) = Job::continued(path, &work, access, settings)?;
             if has_other_inputs {
@@ -89,36 +92,6 @@ pub(super) fn open_for_search(
     let exceptions = Exceptions::read(settings, console)?;
     let stored = exceptions.stored.map(|path| Job::load(path, Access::Read));
     exceptions.add_lists_to(stored.transpose()?.unwrap_or_default())
-}
-
-fn open_named(
-    name: &JobName,
-    work: &Work,
-    settings: &JobSettings,
-    console: &mut Console,
-) -> Result<Job, CommandError> {
-    if work.selection.limit.is_some() {
-        let problem = "each run would choose further nodes for --limit; use a filter or a list";
-        return Err(CommandError::Option { option: JOB, problem: problem.to_owned() });
-    }
-    // Otherwise the name of a job's file would begin a second job, and all nodes would act again.
-    if let Some(stem) = name.to_string().strip_suffix(".job") {
-        let problem = format!("{name} is the name of a file; its job is called {stem}");
-        return Err(CommandError::Option { option: JOB, problem });
-    }
-    let job = Job::named(name, work, settings)?;
-    let Some(definition) = job.definition() else { return Ok(job) };
-    if job.kind() == (Kind::Named { is_new: true }) {
-        console.say(&format!(
-            "Created job {name}, which expires at {}",
-            date(definition.expires_ms())
-        ));
-    } else {
-        let age = human::span(Duration::from_millis(now_ms().saturating_sub(definition.begun_ms)));
-        let (user, begun) = (definition.user.describe(), date(definition.begun_ms));
-        console.say(&format!("Continuing job {name}, which {user} began at {begun}, {age} ago"));
-    }
-    Ok(job)
 }
 
 impl<'a> Exceptions<'a> {
@@ -177,63 +150,6 @@ pub(super) fn given_option(client: &Client) -> Option<&'static str> {
     settings.name.as_ref().map(|_| JOB).or(except)
 }
 
-/// Adds the result of a discovery to the job.
-pub(super) fn add_search<'a>(
-    job: &mut Job,
-    nodes: impl Iterator<Item = &'a Identity>,
-    reach: &mut Reach,
-    session: &mut Session<'_>,
-) -> Result<(), CommandError> {
-    let Reach { coverage, shortfall, unmeant, .. } = reach;
-    let scope = &job.progress().scope;
-    let may_fix_regions = job.is_named() && !scope.is_empty();
-    if may_fix_regions && let Some(cause) = shortfall.lack_of_lists(|region| scope.contains(region))
-    {
-        if shortfall.is_strict {
-            session.console.warn(&format!(
-                "{cause}, so the job stays open; to finish it without one, omit --strict"
-            ));
-        } else if *coverage != Coverage::Unknown {
-            session.note(&format!("{cause}, so the job may finish without nodes that are down"));
-        }
-    }
-    let nodes = nodes.map(|node| (node, session.client.region(node.as_str()))).collect();
-    job.add_search(&Search { nodes, missed: &shortfall.missed, coverage })?;
-    job.settle(unmeant)?;
-    job.narrow(&mut shortfall.missed);
-    Ok(())
-}
-
-/// Removes a named job that would be finished although no node has matched. Returns true if it did.
-/// A mistake in the filter must neither pass for a finished job, nor take its name.
-fn discard_if_void(job: &mut Job) -> bool {
-    // The entries of the user's lists are in the job even if no search has found them.
-    let has_found_none = job.progress().len() == job.progress().unchecked.len();
-    let has_asked_none = !job.has_history() || has_found_none;
-    let is_void = job.is_named() && has_asked_none && job.progress().is_finished();
-    if is_void {
-        job.discard();
-    }
-    is_void
-}
-
-/// Adds the result of a discovery to the job, and removes the nodes that must not be asked. `absent`
-/// contains nodes that were named, and do not answer.
-pub(super) fn select(
-    open: &mut OpenJob,
-    found: &mut Found,
-    absent: &mut Vec<Identity>,
-    session: &mut Session<'_>,
-) -> Result<(), CommandError> {
-    let job = &mut open.job;
-    add_search(job, found.nodes.iter().chain(&*absent), &mut found.reach, session)?;
-    if found.nodes.is_empty() && absent.is_empty() && (!job.is_named() || discard_if_void(job)) {
-        return Err(found.fail(CommandError::NoNodes, session.console));
-    }
-    leave_out(open, &mut found.nodes, absent)?.report(session);
-    Ok(())
-}
-
 /// Removes the nodes that must not be asked from those that were found, and from those that were only
 /// named. Fails if an entry of the user's lists nearly matches a remaining node.
 pub(super) fn leave_out(
@@ -245,7 +161,7 @@ pub(super) fn leave_out(
     let left_out = [job.take_excluded(nodes), job.take_excluded(absent)].concat();
     let remaining = [nodes.as_slice(), absent].concat();
     // An entry may also be meant for a node that a named job will ask when it returns.
-    let awaited = job.progress().in_state(State::Missed).filter(|_| job.is_named());
+    let awaited = job.progress().in_states(State::is_waiting).filter(|_| job.is_named());
     let askable: Vec<_> = remaining.iter().chain(awaited).cloned().collect();
     let unmatched = check_entries(open, &left_out, &askable)?;
     Ok(LeftOut { nodes: left_out, remaining: remaining.len(), unmatched })
@@ -304,6 +220,36 @@ impl LeftOut {
         }
         session.console.say(&text);
     }
+}
+
+/// Returns the value of `--stop-at`. Fails if it could stop nothing.
+pub(super) fn stop_at(batch: &BatchArgs, client: &Client) -> Result<Option<Count>, CommandError> {
+    let Some(JobSettings { stop_at: Some(text), name, .. }) = &client.job_settings else {
+        return Ok(None);
+    };
+    let count =
+        text.parse().map_err(|problem| CommandError::Option { option: STOP_AT, problem })?;
+    if name.is_none() && batch.batches().is_none() {
+        return Err(CommandError::Needs { needing: STOP_AT, missing: "--batch or --job" });
+    }
+    Ok(Some(count))
+}
+
+/// Sets the nodes that a command is about to ask, and notes their regions. A list or a source of nodes
+/// does not show which regions a job covers.
+pub(super) async fn begin(
+    job: &mut Job,
+    nodes: &[Identity],
+    acting: Acting,
+    client: &mut Client,
+) -> Result<(), CommandError> {
+    // Only a named job has pinged all its nodes, so that those without a region are local ones.
+    let has_local =
+        job.is_named() && nodes.iter().any(|node| client.region(node.as_str()).is_none());
+    let own = if has_local { region::of_gateways(client).await } else { None };
+    let regions = nodes.iter().filter_map(|node| client.region(node.as_str()));
+    job.cover(regions.chain(own.as_deref()).collect())?;
+    Ok(job.begin(nodes, acting)?)
 }
 
 /// Returns the need to print the option that finishes the job of `req` or `tasks run`.

@@ -1,23 +1,31 @@
 //! `antiphon jobs`: shows and changes the stored jobs of this user on this host.
 
+mod dismiss;
 mod document;
+mod retry;
 mod text;
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
-use std::time::Duration;
 
-use antiphon_output::human;
+use antiphon_wire::Identity;
 use clap::{Args, Subcommand};
 
+pub use dismiss::DismissArgs;
 use document::ListedJob;
 pub use document::{JobDocument, JobsDocument};
+pub use retry::{RetryArgs, RetryNodesArgs};
 
 use super::playbook::holds_nodes;
 use super::{CommandError, FormatArgs, Verdict, conclude};
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::job::{Folder, Job, JobName, State, now_ms};
+use crate::job::{Folder, Job, JobName, State};
 use crate::one_line;
+use crate::text::some_nodes;
+
+/// The maximum number of nodes to name in a message.
+const NAMED: usize = 100;
 
 /// Options of `antiphon jobs`.
 #[derive(Clone, Debug, Default, Args)]
@@ -37,8 +45,14 @@ pub struct JobsArgs {
 pub enum JobsCommand {
     /// Show the nodes of a job by their state
     Show(JobArgs),
-    /// Let the next run of a job ask its failed or silent nodes once more
+    /// The same as [`Self::RetryNodes`] without names. The command line gives only that variant.
+    #[command(skip)]
     Retry(RetryArgs),
+    /// Let the next run ask failed, silent or named nodes once more; without names, also end a hold
+    #[command(name = "retry")]
+    RetryNodes(RetryNodesArgs),
+    /// Let a job finish without some nodes, or without a region
+    Dismiss(DismissArgs),
     /// Remove a job, so that its command line would begin it again
     Forget(JobArgs),
 }
@@ -51,20 +65,6 @@ pub struct JobArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
-}
-
-/// Options of `antiphon jobs retry`.
-#[derive(Clone, Debug, Default, Args)]
-pub struct RetryArgs {
-    /// The job, and the output options.
-    #[command(flatten)]
-    pub job: JobArgs,
-    /// The nodes that have failed [default, without --silent]
-    #[arg(long)]
-    pub failed: bool,
-    /// The nodes whose result is not known; they may have acted already
-    #[arg(long)]
-    pub silent: bool,
 }
 
 impl JobsArgs {
@@ -87,7 +87,11 @@ impl JobsArgs {
         match &self.command {
             None => return list(&folder, self.format, console),
             Some(JobsCommand::Show(args)) => args.show(&folder, console)?,
-            Some(JobsCommand::Retry(args)) => args.retry(&folder, console, environment)?,
+            Some(JobsCommand::Retry(args)) => args.retry(&[], &folder, console, environment)?,
+            Some(JobsCommand::RetryNodes(RetryNodesArgs { retry, nodes })) => {
+                retry.retry(nodes, &folder, console, environment)?;
+            }
+            Some(JobsCommand::Dismiss(args)) => args.dismiss(&folder, console, environment)?,
             Some(JobsCommand::Forget(args)) => args.forget(&folder, console)?,
         }
         Ok(Verdict::Good)
@@ -126,12 +130,13 @@ impl JobArgs {
     fn show(&self, folder: &Folder, console: &mut Console) -> Result<(), CommandError> {
         let name: JobName = self.name.parse()?;
         let content = folder.read(&name)?;
-        let document = JobDocument::new(&folder.path(&name), &content);
-        if self.format.is_document() {
-            Ok(console.print(&self.format.write(&document, 2))?)
+        let file = folder.path(&name);
+        let text = if self.format.is_document() {
+            self.format.write(&JobDocument::new(&file, &content), 2)
         } else {
-            Ok(console.print(&text::details(&document, console.style))?)
-        }
+            text::details(&ListedJob::new(&file, &content), &content.progress, console.style)
+        };
+        Ok(console.print(&text)?)
     }
 
     fn forget(&self, folder: &Folder, console: &mut Console) -> Result<(), CommandError> {
@@ -150,47 +155,61 @@ impl JobArgs {
     }
 }
 
-impl RetryArgs {
-    fn retry(
-        &self,
-        folder: &Folder,
-        console: &mut Console,
-        environment: &Environment,
-    ) -> Result<(), CommandError> {
-        let name: JobName = self.job.name.parse()?;
-        let mut job = Job::load_by_name(folder, &name)?;
-        if !name.is_generated() {
-            job.check_lifetime(&name)?;
+/// Returns the nodes of a job that have these names. `refusal` returns the reason why one may not be
+/// named, as the end of a sentence.
+fn named_nodes(
+    names: &[String],
+    job: &Job,
+    refusal: impl Fn(&Identity) -> Option<&'static str>,
+) -> Result<Vec<Identity>, CommandError> {
+    let mut nodes = BTreeSet::new();
+    for name in names {
+        let refuse = |reason| {
+            let problem = format!(
+                "{name} {reason}; nothing has changed, and antiphon jobs show lists the nodes"
+            );
+            CommandError::Option { option: "NODE", problem }
+        };
+        let node = name.parse().ok().filter(|node| job.progress().state(node).is_some());
+        let node = node.ok_or_else(|| refuse("is not a node of the job"))?;
+        if job.progress().state(&node) == Some(State::Done) {
+            return Err(refuse("is done"));
         }
-        let mut released = 0;
-        if self.silent {
-            check_silence_is_final(&job, environment)?;
-            released += job.release(State::Silent)? + job.release(State::Running)?;
-        }
-        if self.failed || !self.silent {
-            released += job.release(State::Failed)?;
-        }
-        let nodes = human::count(released as u64, "node");
-        console.say(&format!("The next run of job {name} asks {nodes} once more"));
-        if self.job.format.is_document() {
-            self.job.show(folder, console)?;
-        }
-        Ok(())
+        refusal(&node).map_or(Ok(()), |reason| Err(refuse(reason)))?;
+        nodes.insert(node);
     }
+    Ok(nodes.into_iter().collect())
 }
 
-/// Checks that no request can still make the silent nodes of a job act.
-fn check_silence_is_final(job: &Job, environment: &Environment) -> Result<(), CommandError> {
-    let progress = job.progress();
-    let counts = progress.counts();
-    let wait = Duration::from_millis(progress.requests_expire_ms.saturating_sub(now_ms()));
-    let problem = if let Some(run) = progress.runs.iter().find(|run| holds_nodes(run, environment))
-    {
-        format!("the nodes belong to an interrupted run: antiphon playbook resume {run}")
-    } else if counts.silent + counts.running > 0 && !wait.is_zero() {
-        format!("a request may still be on its way; try again in {}", human::span(wait))
-    } else {
-        return Ok(());
+/// Checks that no interrupted run of a playbook can still ask the job's silent nodes, and forgets the runs
+/// that can no longer be resumed.
+fn end_interrupted_runs(
+    job: &mut Job,
+    option: &'static str,
+    environment: &Environment,
+) -> Result<(), CommandError> {
+    let runs = job.progress().runs.clone();
+    if let Some(run) = runs.iter().find(|run| holds_nodes(run, environment)) {
+        let problem =
+            format!("the nodes belong to an interrupted run: antiphon playbook resume {run}");
+        return Err(CommandError::Option { option, problem });
+    }
+    Ok(runs.into_iter().try_for_each(|run| job.abandon_run(run))?)
+}
+
+/// Tells the user whether a job that was held still is.
+fn report_hold(job: &Job, was_held: bool, console: &mut Console) {
+    let Some(summary) = job.summary().filter(|summary| was_held && !summary.finished) else {
+        return;
     };
-    Err(CommandError::Option { option: "--silent", problem })
+    let name = &summary.name;
+    console.say(&match summary.held_by {
+        Some(_) => format!("The job is still held. To end that: antiphon jobs retry {name}"),
+        None => "The job is no longer held, so its next run goes on with further nodes".to_owned(),
+    });
+}
+
+/// Returns the first names of nodes, for a message.
+fn some_names(nodes: &[Identity]) -> String {
+    some_nodes(nodes.iter().map(Identity::as_str), NAMED)
 }

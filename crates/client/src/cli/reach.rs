@@ -44,12 +44,18 @@ impl Purpose<'_> {
 #[derive(Debug, Default)]
 pub(super) struct Reach {
     pub(super) shortfall: Shortfall,
-    /// The nodes that are alive, but do not match or are behind an export rule.
-    pub(super) unmeant: BTreeSet<String>,
+    /// The nodes that are alive, and do not match the filter.
+    pub(super) unmatched: BTreeSet<String>,
+    /// The nodes that have answered from behind an export rule.
+    pub(super) unexported: BTreeSet<String>,
     /// The regions from which an export rule keeps the command; `None` until the gateways are asked.
     pub(super) excluded: Option<BTreeSet<String>>,
     /// The part of the fleet that the search has seen, whatever its filter.
     pub(super) coverage: Coverage,
+    /// The regions that have got the search, according to the gateways.
+    pub(super) reached: BTreeSet<String>,
+    /// True if the search has conditions that only a node can check, so that a missed one may not match.
+    pub(super) has_conditions: bool,
     /// True if routes had to count instead of receipts.
     pub(super) is_predicted: bool,
 }
@@ -75,7 +81,8 @@ impl Reach {
         reach.shortfall.is_unchecked = judgement.open_regions().is_empty() || lacks_own_region;
         reach.shortfall.missed = Missed::of(&judgement);
         reach.coverage = coverage::of(&judgement, &reach.shortfall);
-        reach.unmeant = judgement.unmatched().clone();
+        reach.reached = coverage::reached(&judgement);
+        reach.unmatched = judgement.unmatched().clone();
         reach.excluded = Some(judgement.excluded_regions());
         reach.add(judgement, session);
         reach
@@ -84,6 +91,9 @@ impl Reach {
     /// Removes the missed nodes whose names show that a search was not meant for them. `listed`
     /// contains the only nodes that count, if a list names them.
     pub(super) fn narrow(&mut self, filter: &Filter, listed: Option<&[Identity]>) {
+        let by_node = Filter { agent: Vec::new(), identity: Vec::new(), ..filter.clone() };
+        // A region's list can be searched for one agent.
+        self.has_conditions = !by_node.is_empty() || filter.agent.len() > 1;
         let Shortfall { missed, is_for_all, .. } = &mut self.shortfall;
         *is_for_all = listed.is_none() && Filter { agent: Vec::new(), ..filter.clone() }.is_empty();
         missed.retain_identities(&filter.identity);

@@ -81,7 +81,7 @@ pub struct BatchArgs {
     /// The pause between two batches, in seconds [default: 1]
     #[arg(long, value_name = "SECONDS", value_parser = seconds, requires = "batch")]
     pub batch_sleep: Option<Duration>,
-    /// The maximum number of nodes to ask: 10 or 10%
+    /// The maximum number of nodes to ask: 10 or 10%; with --job, in all its runs
     #[arg(long, value_name = "LIMIT")]
     pub limit: Option<String>,
     /// Select the limited nodes at random; the same seed selects the same nodes

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use super::Client;
 use crate::connection::{ConnectionError, ConnectionEvent};
 use crate::groups::{groups, only_for};
-use crate::job::{JobError, State};
+use crate::job::{JobError, NodeResult};
 use crate::request::{Ask, RequestError, Route, SignedRequest, new_request_id, reply_subject};
 
 /// The maximum number of signatures that are created at the same time.
@@ -316,8 +316,13 @@ impl Exchange<'_> {
         self.client.job.is_acting(&self.id)
     }
 
+    /// Returns true if `--stop-at` forbids a further batch.
+    pub(crate) fn has_too_many_failures(&self) -> bool {
+        self.is_acting() && self.client.job.excess_failures().is_some()
+    }
+
     /// Passes the result in a node's reply to the job.
-    pub(crate) fn note_reply(&mut self, sender: &str, result: State) {
+    pub(crate) fn note_reply(&mut self, sender: &str, result: NodeResult) {
         self.client.job.on_reply(&self.id, sender, result);
     }
 

@@ -50,7 +50,9 @@ pub enum JobError {
         path: PathBuf,
     },
     /// The job is too old to be continued.
-    #[error("job {name} expired at {at}, so no node is asked; begin a job with another name")]
+    #[error(
+        "job {name} expired at {at}, so no node is asked; a job with another name would make all nodes act again"
+    )]
     Expired {
         /// The name of the job.
         name: String,
@@ -82,7 +84,9 @@ pub enum JobError {
         unit: &'static str,
     },
     /// There is no room for a further named job.
-    #[error("there are already {max} named jobs; remove some with: antiphon jobs forget NAME")]
+    #[error(
+        "there are already {max} named jobs; remove some whose lines no longer run, and so cannot act again, with: antiphon jobs forget NAME"
+    )]
     TooMany {
         /// The limit.
         max: usize,

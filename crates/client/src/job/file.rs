@@ -1,7 +1,7 @@
 //! The stored file of a job: lines of JSON, to which commands only append.
 //!
 //! ```text
-//! {"schema":"antiphon.job.v2","action":"req puppet disable","selection":{…},…}
+//! {"schema":"antiphon.job.v3","action":"req puppet disable","selection":{…},…}
 //! {"requests_expire_ms":0}
 //! {"missed":["n1.example.net","n2.example.net"]}
 //! {"regions":{"us":"unreached"}}
@@ -115,8 +115,11 @@ impl JobFile {
     }
 
     /// Adds records, and waits until they are on the disk.
-    pub(super) fn append(&mut self, records: &[Record]) -> Result<(), JobError> {
-        let bytes: Vec<u8> = records.iter().flat_map(line).collect();
+    pub(super) fn append<'a>(
+        &mut self,
+        records: impl IntoIterator<Item = &'a Record>,
+    ) -> Result<(), JobError> {
+        let bytes: Vec<u8> = records.into_iter().flat_map(line).collect();
         if bytes.is_empty() {
             return Ok(());
         }

@@ -7,10 +7,9 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serde_json::Value;
-
 use super::error::{JobError, failed};
 use super::file::{self, Access, Content, DRAFT_PREFIX, JobFile};
+use super::header::Inputs;
 use super::name::{JobName, stem};
 use crate::environment::Environment;
 
@@ -49,12 +48,6 @@ impl Folder {
         self.0.join(format!("{name}.{EXTENSION}"))
     }
 
-    /// Returns the name of the job in a file, if that is in this folder.
-    pub(super) fn name_at(&self, path: &Path) -> Option<JobName> {
-        let path = path.canonicalize().ok()?;
-        name_of(&path).filter(|name| self.path(name).canonicalize().is_ok_and(|own| own == path))
-    }
-
     /// Returns the names of all jobs.
     pub(crate) fn names(&self) -> Result<Vec<JobName>, JobError> {
         Ok(self.files()?.iter().filter_map(|path| name_of(path)).collect())
@@ -71,7 +64,7 @@ impl Folder {
     }
 
     /// Returns an unfinished job with this action and these inputs.
-    pub(crate) fn unfinished_with(&self, action: &str, inputs: &Value) -> Option<JobName> {
+    pub(crate) fn unfinished_with(&self, action: &str, inputs: &Inputs) -> Option<JobName> {
         self.names().ok()?.into_iter().find(|name| {
             let path = self.path(name);
             file::read_header(&path).is_some_and(|header| header.is_for(action, inputs))
@@ -92,7 +85,7 @@ impl Folder {
     }
 
     /// Prepares the folder for an unnamed job, by evicting others. Jobs that are in use stay.
-    pub(super) fn make_room_for(&self, action: &str, inputs: &Value) -> Result<(), JobError> {
+    pub(super) fn make_room_for(&self, action: &str, inputs: &Inputs) -> Result<(), JobError> {
         self.create()?;
         let mut by_action = self.candidates()?;
         if let Some(jobs) = by_action.get_mut(&stem(action)) {
@@ -115,13 +108,16 @@ impl Folder {
         Ok(())
     }
 
-    /// Removes the nodes from an expired job. Its file stays, because its command line would otherwise
-    /// begin it again. Ignores errors, because a large file does no harm.
+    /// Removes the nodes from a finished job that has expired. Its file stays, because its command line
+    /// would otherwise begin it again. Ignores errors, because a large file does no harm.
     pub(crate) fn shrink_if_expired(&self, name: &JobName, now_ms: u64) {
         let path = self.path(name);
         let is_due = |content: &Content| {
             let definition = content.header.definition();
-            definition.is_some_and(|it| it.is_expired(now_ms)) && !content.progress.is_shrunk()
+            // `--except` needs the names to finish a job by hand.
+            definition.is_some_and(|it| it.is_expired(now_ms))
+                && content.progress.is_finished()
+                && !content.progress.is_shrunk()
         };
         let header = file::read_header(&path);
         let definition = header.as_ref().and_then(|header| header.definition());
@@ -180,11 +176,19 @@ impl Folder {
 /// Returns true for the stored file of a job, or a copy of it. A file in their folder counts whatever
 /// its content, because an emptied one would pass for a list that leaves out no node.
 pub(crate) fn is_stored(path: &Path) -> bool {
-    let end = Path::new("antiphon").join(NAME);
-    let is_in_folder = path.extension().is_some_and(|extension| extension == EXTENSION)
-        && path.parent().is_some_and(|folder| folder.ends_with(end));
     // Reading from a pipe would consume the start of its list.
-    path.is_file() && (is_in_folder || file::has_magic(path))
+    path.is_file() && (is_in_folder(path) || file::has_magic(path))
+}
+
+/// Returns true for the file of a job that a user has named.
+pub(super) fn has_chosen_name(path: &Path) -> bool {
+    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    is_in_folder(&path) && name_of(&path).is_some_and(|name| !name.is_generated())
+}
+
+fn is_in_folder(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == EXTENSION)
+        && path.parent().is_some_and(|folder| folder.ends_with(Path::new("antiphon").join(NAME)))
 }
 
 /// Replaces the error for a file that does not exist.

@@ -17,8 +17,21 @@ pub(crate) enum Header {
     /// The format of 0.5.0.
     #[serde(rename = "antiphon.job.v1")]
     V1 { action: String },
+    /// The format of 0.6.0, whose digest also covers defaults and secrets.
     #[serde(rename = "antiphon.job.v2")]
     V2(Box<Definition>),
+    #[serde(rename = "antiphon.job.v3")]
+    V3(Box<Definition>),
+}
+
+/// The inputs of a command, in the forms that the versions of the format compare.
+#[derive(Clone)]
+pub(crate) struct Inputs {
+    /// The inputs without secret ones, and without the defaults of a DDL or task. A digest would confirm
+    /// guesses of a password, and a new token or default must not keep a job from being finished.
+    pub(crate) compared: Value,
+    /// All inputs, for jobs of 0.6.0.
+    pub(crate) all: Value,
 }
 
 /// The work of a job, and its origin.
@@ -53,20 +66,29 @@ impl Header {
     pub(crate) fn action(&self) -> &str {
         match self {
             Self::V1 { action } => action,
-            Self::V2(definition) => &definition.action,
+            Self::V2(definition) | Self::V3(definition) => &definition.action,
         }
     }
 
     pub(crate) fn definition(&self) -> Option<&Definition> {
         match self {
             Self::V1 { .. } => None,
-            Self::V2(definition) => Some(definition),
+            Self::V2(definition) | Self::V3(definition) => Some(definition),
         }
     }
 
     /// Returns true if the job is known to have this action and these inputs.
-    pub(super) fn is_for(&self, action: &str, inputs: &Value) -> bool {
-        self.definition().is_some_and(|own| own.action == action && own.inputs.matches(inputs))
+    pub(super) fn is_for(&self, action: &str, inputs: &Inputs) -> bool {
+        self.action() == action && self.has_inputs(inputs)
+    }
+
+    /// Returns true if the job is known to have these inputs.
+    pub(super) fn has_inputs(&self, inputs: &Inputs) -> bool {
+        match self {
+            Self::V1 { .. } => false,
+            Self::V2(definition) => definition.inputs.matches(&inputs.all),
+            Self::V3(definition) => definition.inputs.matches(&inputs.compared),
+        }
     }
 }
 
@@ -93,7 +115,7 @@ impl InputsDigest {
         Self { salt, hmac_sha256: HEXLOWER.encode(digest.as_ref()) }
     }
 
-    pub(crate) fn matches(&self, inputs: &Value) -> bool {
+    fn matches(&self, inputs: &Value) -> bool {
         *self == Self::new(inputs, self.salt.clone())
     }
 }
@@ -113,5 +135,30 @@ impl User {
             Some(sudo_user) => format!("{sudo_user} as {}", self.account),
             None => self.account.clone(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn job_of_the_second_format_keeps_its_digest_of_all_inputs() {
+        let inputs = Inputs { compared: json!({}), all: json!({"token": "old"}) };
+        let definition = Box::new(Definition {
+            action: "task shop".to_owned(),
+            selection: Selection::default(),
+            inputs: InputsDigest::new(&inputs.all, "salt".to_owned()),
+            user: User::default(),
+            begun_ms: 0,
+            lifetime_ms: 0,
+        });
+        let other = Inputs { all: json!({"token": "new"}), ..inputs.clone() };
+
+        let header = Header::V2(definition);
+
+        assert!(header.has_inputs(&inputs) && !header.has_inputs(&other));
     }
 }

@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use antiphon_wire::Version;
-use serde_json::Value;
 
 use super::file::JobFile;
 use super::folder::or_unknown;
 use super::header::{Header, InputsDigest, User};
 use super::record::Record;
+use super::results::Unsaved;
 use super::selection::Relation;
 use super::{
-    Access, Content, Definition, Folder, Job, JobError, JobName, Kind, Selection, date, millis,
-    now_ms,
+    Access, Content, Definition, Folder, Inputs, Job, JobError, JobName, Kind, Selection, date,
+    millis, now_ms,
 };
 use crate::environment::Environment;
 use crate::request::new_request_id;
@@ -31,6 +31,10 @@ pub(crate) struct JobSettings {
     pub(crate) name: Option<String>,
     /// The value of `--expires`.
     lifetime: Option<Duration>,
+    /// The value of `--stop-at`.
+    pub(crate) stop_at: Option<String>,
+    /// The words of the command line after the program's name. Empty if they are not known.
+    pub(crate) arguments: Vec<String>,
     /// `None` without a home directory.
     folder: Option<Folder>,
     user: User,
@@ -42,7 +46,9 @@ pub(crate) struct Work {
     /// The action without its inputs, such as `req puppet disable`.
     pub(crate) action: String,
     pub(crate) selection: Selection,
-    pub(crate) inputs: Value,
+    pub(crate) inputs: Inputs,
+    /// True if the command line may contain a secret input, and so must not be printed.
+    pub(crate) has_secrets: bool,
 }
 
 impl JobSettings {
@@ -51,12 +57,14 @@ impl JobSettings {
             except: environment.except.clone(),
             name: environment.job.clone(),
             lifetime: environment.job_expires,
+            stop_at: environment.stop_at.clone(),
+            arguments: environment.arguments().to_vec(),
             folder: Folder::of(environment).ok(),
             user: User::of(environment),
         }
     }
 
-    fn folder(&self) -> Result<&Folder, JobError> {
+    pub(crate) fn folder(&self) -> Result<&Folder, JobError> {
         self.folder.as_ref().ok_or(JobError::NoFolder)
     }
 }
@@ -114,10 +122,6 @@ impl Job {
             let (stored, wanted) = (stored.to_owned(), work.action.clone());
             return Err(JobError::OtherAction { path: path.to_owned(), stored, wanted });
         }
-        let name = settings.folder.as_ref().and_then(|folder| folder.name_at(path));
-        if let Some(name) = name.filter(|name| !name.is_generated()) {
-            job.check_lifetime(&name)?;
-        }
         let Some(definition) = job.definition() else { return Ok((job, false)) };
         let differs = |difference| JobError::Differs {
             option: format!("--except {}", path.display()),
@@ -129,7 +133,7 @@ impl Job {
             Relation::Wider(difference) => return Err(differs(difference)),
         };
         // Inputs may contain the time, so others are a mistake only if they show a mix-up.
-        let has_other_inputs = !definition.inputs.matches(&work.inputs);
+        let has_other_inputs = !job.header.as_ref().is_some_and(|it| it.has_inputs(&work.inputs));
         if has_other_inputs
             && let Some(folder) = &settings.folder
             && let Some(other) = folder.unfinished_with(&work.action, &work.inputs)
@@ -151,13 +155,17 @@ impl Job {
         settings: &JobSettings,
     ) -> Result<Self, JobError> {
         let folder = settings.folder()?;
+        let limit = work.selection.limit.as_deref().and_then(|limit| limit.parse().ok());
+        let unlimited = Selection { limit: None, ..work.selection.clone() };
+        let unlimited = &Work { selection: unlimited, ..work.clone() };
         let mut job = match Self::load_by_name(folder, name) {
             Ok(job) => job.into_named(),
             // A job with a generated name may have been evicted, and must not begin again.
             Err(JobError::Unknown { .. }) if !name.is_generated() => {
                 folder.make_room_for_named(now_ms())?;
                 let mut job = Self { kind: Kind::Named { is_new: true }, ..Self::default() };
-                job.create(&folder.path(name), define(work, settings)?)?;
+                job.create(&folder.path(name), define(unlimited, settings)?)?;
+                job.brakes.limit = limit;
                 return Ok(Self { has_same_selection: true, ..job });
             }
             Err(error) => return Err(error),
@@ -167,8 +175,14 @@ impl Job {
             folder.shrink_if_expired(name, now_ms());
             return Err(error);
         }
-        if let Some(difference) = difference(job.definition(), work, settings) {
-            let difference = format!("{difference}; repeat its command line, or use another name");
+        // A job that began with a limit and without a name consists of the nodes that the limit chose.
+        let is_cut = job.definition().is_some_and(|stored| stored.selection.limit.is_some());
+        job.brakes.limit = limit.filter(|_| !is_cut);
+        let work = if is_cut { work } else { unlimited };
+        if let Some(difference) = difference(job.header.as_ref(), work, settings) {
+            let difference = format!(
+                "{difference}; repeat its command line, because a job with another name would make its nodes act again"
+            );
             return Err(JobError::Differs { option: format!("--job {name}"), difference });
         }
         job.has_same_selection = true;
@@ -181,7 +195,7 @@ impl Job {
     }
 
     /// Checks that the job with this name has not expired.
-    pub(crate) fn check_lifetime(&self, name: &JobName) -> Result<(), JobError> {
+    fn check_lifetime(&self, name: &JobName) -> Result<(), JobError> {
         match self.definition().filter(|definition| definition.is_expired(now_ms())) {
             Some(definition) => Err(expired(name.to_string(), Some(definition))),
             None => Ok(()),
@@ -198,18 +212,18 @@ impl Job {
     }
 
     fn create(&mut self, path: &Path, definition: Definition) -> Result<(), JobError> {
-        let header = Header::V2(Box::new(definition));
+        let header = Header::V3(Box::new(definition));
         self.file = Some(JobFile::create(path, &header, &self.progress)?);
         self.header = Some(header);
-        self.unsaved.clear();
+        self.unsaved = Unsaved::default();
         Ok(())
     }
 }
 
 /// Returns the reason why `--job` may not continue a job with this work.
-fn difference(stored: Option<&Definition>, work: &Work, settings: &JobSettings) -> Option<String> {
-    let Some(stored) = stored else {
-        return Some("it is of 0.5.0, which stored no selection; use --except FILE".to_owned());
+fn difference(header: Option<&Header>, work: &Work, settings: &JobSettings) -> Option<String> {
+    let Some(stored) = header.and_then(Header::definition) else {
+        return Some("it is of 0.5.0, which stored no selection".to_owned());
     };
     if stored.action != work.action {
         return Some(format!("its action is {:?}, not {:?}", stored.action, work.action));
@@ -218,7 +232,7 @@ fn difference(stored: Option<&Definition>, work: &Work, settings: &JobSettings) 
         Relation::Same => {}
         Relation::Compatible(difference) | Relation::Wider(difference) => return Some(difference),
     }
-    if !stored.inputs.matches(&work.inputs) {
+    if !header.is_some_and(|header| header.has_inputs(&work.inputs)) {
         return Some("it has other inputs or steps, of which only a digest is stored".to_owned());
     }
     let other_lifetime = settings.lifetime.filter(|given| millis(*given) != stored.lifetime_ms)?;
@@ -230,7 +244,7 @@ fn define(work: &Work, settings: &JobSettings) -> Result<Definition, JobError> {
     Ok(Definition {
         action: work.action.clone(),
         selection: work.selection.clone(),
-        inputs: InputsDigest::new(&work.inputs, random()?),
+        inputs: InputsDigest::new(&work.inputs.compared, random()?),
         user: settings.user.clone(),
         begun_ms: now_ms(),
         lifetime_ms: millis(settings.lifetime.unwrap_or(LIFETIME_DEFAULT)),

@@ -1,27 +1,40 @@
-//! The state of a job, and the decisions that follow from it: which nodes to ask, and what is left.
+//! The state of a job, which is the sum of its records. Pure.
 //!
-//! This part is pure. A decision returns [`Record`]s, which the caller stores and then applies.
+//! A decision returns [`Record`]s, which the caller stores and then applies.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod search;
+
+use std::collections::BTreeSet;
 
 use antiphon_wire::Identity;
 
-use super::record::{NODES_MAX, Names, NodeCounts, Record, State};
-use super::scope::{Coverage, Gap, Scope};
-use crate::missed::Missed;
+pub(crate) use search::Search;
 
-/// Limit on the nodes of a job up to which it stores the names from regions' lists. Beyond it, a region
-/// counts with their number, so that invented names cannot make a command fail.
-const LISTED_MAX: usize = NODES_MAX / 4;
+use super::labels::Labels;
+use super::nodes::{Nodes, Past};
+use super::record::{Hold, Names, Record};
+use super::scope::Scope;
+use super::state::{NodeCounts, State};
 
 /// The sum of a job's records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
-    /// Limit: [`NODES_MAX`].
-    nodes: BTreeMap<Identity, State>,
+    nodes: Nodes,
     /// The nodes among those left out whose names may be misspelt.
     pub(crate) unchecked: BTreeSet<Identity>,
+    /// The reasons why nodes have failed, and the steps that passed nodes have got.
+    pub(crate) messages: Labels,
+    /// The ids of the tasks whose results are not known.
+    pub(crate) tasks: Labels,
+    /// The regions of nodes that are not done, as far as they are known.
+    pub(super) regions: Labels,
     pub(crate) scope: Scope,
+    /// The regions that the job has reached. Limit: those that gateways report.
+    pub(crate) covered: BTreeSet<String>,
+    pub(crate) dismissed_regions: BTreeSet<String>,
+    /// True if no gateway has answered the search that has fixed the nodes. There may be further regions.
+    pub(crate) is_blind: bool,
+    pub(crate) hold: Option<Hold>,
     /// The time after which no silent node can begin to act.
     pub(crate) requests_expire_ms: u64,
     /// The runs of a playbook that have not ended. Each holds some of the silent nodes.
@@ -31,48 +44,67 @@ pub(crate) struct Progress {
     shrunk: Option<NodeCounts>,
 }
 
-/// The result of a discovery.
-pub(crate) struct Search<'a> {
-    /// The nodes that match, each with the region that its reply names.
-    pub(crate) nodes: Vec<(&'a Identity, Option<&'a str>)>,
-    /// The known nodes that may match, and have not answered.
-    pub(crate) missed: &'a Missed,
-    pub(crate) coverage: &'a Coverage,
-}
-
 /// The result of a job so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
     /// Each node has acted or is left out, and no region is left to search.
     Finished,
-    /// Only missed nodes and open regions remain.
+    /// Only nodes that were not asked, and open regions, remain.
     Waiting,
-    /// A node has failed, or may have.
+    /// A node has failed or may have, or the job is held.
     Troubled,
 }
 
 impl Progress {
     pub(super) fn apply(&mut self, record: &Record) {
         self.finished_ms = None;
-        if let Some((state, nodes)) = record.nodes() {
-            return self.nodes.extend(nodes.iter().map(|node| (node.clone(), state)));
-        }
+        let is_known = |node: &Identity| self.nodes.state(node.as_str()).is_some();
         match record {
-            Record::Unmeant(Names(nodes)) => {
+            Record::Done(_)
+            | Record::Failed(_)
+            | Record::Passed(_)
+            | Record::Asked(_)
+            | Record::Running(_)
+            | Record::Missed(_)
+            | Record::Absent(_)
+            | Record::LeftOut(_)
+            | Record::Dismissed(_)
+            | Record::Unmatched(_)
+            | Record::Unexported(_) => {
+                let Some((state, nodes)) = record.nodes() else { return };
                 for node in nodes {
-                    self.nodes.remove(node);
+                    self.nodes.set(node, state);
+                    self.on_new_state(node, state);
                 }
             }
+            Record::Retried(Names(nodes)) => {
+                for node in nodes {
+                    self.nodes.retry(node);
+                    self.on_new_state(node, State::Missed);
+                }
+            }
+            Record::Removed(Names(nodes)) => nodes.iter().for_each(|node| self.nodes.forget(node)),
             Record::Unchecked(Names(entries)) => {
-                let known = entries.iter().filter(|entry| self.nodes.contains_key(*entry));
-                self.unchecked.extend(known.cloned());
+                self.unchecked.extend(entries.iter().filter(|entry| is_known(entry)).cloned());
             }
             Record::Checked(Names(entries)) => {
                 for entry in entries {
                     self.unchecked.remove(entry);
                 }
             }
+            Record::Message(label) => self.messages.set(label, is_known),
+            Record::Task(label) => self.tasks.set(label, is_known),
+            Record::Located(label) => self.regions.set(label, is_known),
             Record::Regions(changes) => self.scope.apply(changes),
+            Record::Covered(regions) => self.covered.extend(regions.iter().cloned()),
+            Record::RegionDismissed(region) => drop(self.dismissed_regions.insert(region.clone())),
+            Record::Blind => self.is_blind = true,
+            Record::Reopened => {
+                self.is_blind = false;
+                self.scope = Scope::Everywhere;
+            }
+            Record::Held(hold) => self.hold = Some(hold.clone()),
+            Record::HoldEnded => self.hold = None,
             Record::RequestsExpireMs(at) => {
                 self.requests_expire_ms = self.requests_expire_ms.max(*at);
             }
@@ -80,27 +112,45 @@ impl Progress {
             Record::RunEnded(run) => drop(self.runs.remove(run)),
             Record::FinishedMs(at) => self.finished_ms = Some(*at),
             Record::Shrunk(counts) => self.shrunk = Some(*counts),
-            Record::Done(_)
-            | Record::Failed(_)
-            | Record::Asked(_)
-            | Record::Running(_)
-            | Record::Missed(_)
-            | Record::LeftOut(_) => {}
+        }
+    }
+
+    /// Removes what belonged to the earlier state of a node.
+    fn on_new_state(&mut self, node: &Identity, state: State) {
+        self.messages.remove(node);
+        if state != State::Running {
+            self.tasks.remove(node);
+        }
+        // Only a person gives these states to a node that has failed.
+        if let Some(hold) = &mut self.hold
+            && matches!(state, State::Missed | State::LeftOut(_))
+            && hold.failed.remove(node)
+            && hold.failed.is_empty()
+        {
+            self.hold = None;
         }
     }
 
     /// Returns records whose sum is this state. There is at least one.
     pub(super) fn records(&self) -> Vec<Record> {
         let mut records = vec![Record::RequestsExpireMs(self.requests_expire_ms)];
-        records
-            .extend(Record::for_all(self.nodes.iter().map(|(node, state)| (node.clone(), *state))));
+        records.extend(self.nodes.records());
         if !self.unchecked.is_empty() {
             records.push(Record::Unchecked(Names(self.unchecked.iter().cloned().collect())));
         }
+        records.extend(self.messages.to_labels().map(Record::Message));
+        records.extend(self.tasks.to_labels().map(Record::Task));
+        records.extend(self.regions.to_labels().map(Record::Located));
+        records.extend(self.is_blind.then_some(Record::Blind));
         if let Scope::Regions(open) = &self.scope {
             let gaps = open.iter().map(|(region, gap)| (region.clone(), Some(*gap)));
             records.push(Record::Regions(gaps.collect()));
         }
+        if !self.covered.is_empty() {
+            records.push(Record::Covered(self.covered.clone()));
+        }
+        records.extend(self.dismissed_regions.iter().cloned().map(Record::RegionDismissed));
+        records.extend(self.hold.clone().map(Record::Held));
         records.extend(self.runs.iter().cloned().map(Record::RunBegun));
         records.extend(self.shrunk.map(Record::Shrunk));
         records.extend(self.finished_ms.map(Record::FinishedMs));
@@ -110,8 +160,10 @@ impl Progress {
     /// Replaces the nodes by their numbers.
     pub(super) fn shrink(&mut self) {
         self.shrunk = Some(self.counts());
-        self.nodes.clear();
+        self.nodes = Nodes::default();
         self.unchecked.clear();
+        self.regions = Labels::default();
+        self.hold = None;
     }
 
     pub(crate) fn is_shrunk(&self) -> bool {
@@ -123,26 +175,57 @@ impl Progress {
     }
 
     pub(crate) fn state(&self, node: &Identity) -> Option<State> {
-        self.nodes.get(node).copied()
+        self.nodes.state(node.as_str())
     }
 
     pub(crate) fn state_by_name(&self, node: &str) -> Option<State> {
-        self.nodes.get(node).copied()
+        self.nodes.state(node)
     }
 
     pub(crate) fn in_state(&self, wanted: State) -> impl Iterator<Item = &Identity> {
-        self.nodes.iter().filter(move |(_, state)| **state == wanted).map(|(node, _)| node)
+        self.in_states(move |state| state == wanted)
+    }
+
+    pub(crate) fn in_states(
+        &self,
+        is_wanted: impl Fn(State) -> bool,
+    ) -> impl Iterator<Item = &Identity> {
+        self.nodes.iter().filter(move |(_, state)| is_wanted(*state)).map(|(node, _)| node)
+    }
+
+    /// Returns the nodes that some run has asked, even if they were retried or dismissed since.
+    pub(crate) fn asked(&self) -> impl Iterator<Item = &Identity> {
+        self.nodes.iter().map(|(node, _)| node).filter(|node| self.was_asked(node))
+    }
+
+    pub(crate) fn was_asked(&self, node: &Identity) -> bool {
+        self.nodes.past(node) != Past::NeverAsked
+    }
+
+    /// Returns true if the latest request to a node has no result, so that it may still make the node act.
+    pub(crate) fn is_unanswered(&self, node: &Identity) -> bool {
+        self.nodes.past(node) == Past::Unanswered
+    }
+
+    /// Returns the nodes that a person wants to be asked once more.
+    pub(crate) fn retried(&self) -> impl Iterator<Item = &Identity> {
+        self.in_state(State::Missed).filter(|node| self.was_asked(node))
+    }
+
+    /// Returns the number of nodes in some states.
+    pub(crate) fn count(&self, is_wanted: impl Fn(State) -> bool) -> usize {
+        self.nodes.counts().filter(|(state, _)| is_wanted(*state)).map(|(_, count)| count).sum()
     }
 
     pub(crate) fn counts(&self) -> NodeCounts {
         let mut counts = self.shrunk.unwrap_or_default();
-        self.nodes.values().for_each(|state| counts.add(*state));
+        self.nodes.counts().for_each(|(state, count)| counts.add(state, count));
         counts
     }
 
     /// Returns true if some node must not be asked.
     pub(crate) fn excludes_any(&self) -> bool {
-        self.nodes.values().any(|state| *state != State::Missed)
+        self.count(|state| !is_askable(Some(state))) > 0
     }
 
     /// Returns true if a search may find a node to ask.
@@ -155,48 +238,16 @@ impl Progress {
     }
 
     pub(crate) fn standing(&self) -> Standing {
-        let NodeCounts { failed, silent, running, missed, .. } = self.counts();
-        if failed + silent + running > 0 {
+        let NodeCounts { failed, silent, running, .. } = self.counts();
+        if failed + silent + running + self.count(|state| state == State::Passed) > 0 {
             Standing::Troubled
-        } else if missed == 0 && self.scope.is_empty() {
+        } else if !self.needs_search() {
             Standing::Finished
+        } else if self.hold.is_some() {
+            Standing::Troubled
         } else {
             Standing::Waiting
         }
-    }
-
-    /// Returns the records that add the new nodes of a search, and fix the regions that it has covered.
-    pub(super) fn after_search(&self, search: &Search<'_>) -> Vec<Record> {
-        let mut coverage = search.coverage.clone();
-        let found = search.nodes.iter().filter(|(node, region)| {
-            self.state(node).is_none() && self.scope.admits(*region, search.coverage)
-        });
-        let mut nodes: Vec<_> = found.map(|(node, _)| (*node).clone()).collect();
-        for (region, missed) in &search.missed.nodes {
-            if !self.scope.contains(region) {
-                continue;
-            }
-            let new = missed.names().filter(|name| self.state_by_name(name).is_none());
-            let new: Vec<Identity> = new.filter_map(|name| name.parse().ok()).collect();
-            if new.is_empty() || self.len() + nodes.len() + new.len() <= LISTED_MAX {
-                nodes.extend(new);
-            } else if let Coverage::Regions { gaps, .. } = &mut coverage {
-                gaps.entry(region.clone())
-                    .or_default()
-                    .get_or_insert(Gap::Unnamed(new.len() as u64));
-            }
-        }
-        // The nodes come first, because a crash may lose the end of the records.
-        let mut records = self.change(nodes, State::Missed, |_| true);
-        records.extend(self.scope.changes(&coverage).map(Record::Regions));
-        records
-    }
-
-    /// Returns the record that removes the missed nodes among these. Returns none if there are none.
-    pub(super) fn without(&self, unmeant: &BTreeSet<String>) -> Vec<Record> {
-        let missed = self.in_state(State::Missed).filter(|node| unmeant.contains(node.as_str()));
-        let nodes: Vec<_> = missed.cloned().collect();
-        if nodes.is_empty() { Vec::new() } else { vec![Record::Unmeant(Names(nodes))] }
     }
 
     /// Returns the record that gives a state to those nodes whose present one is accepted by `from`.
@@ -213,6 +264,11 @@ impl Progress {
         });
         if nodes.is_empty() { Vec::new() } else { vec![Record::of(state, nodes)] }
     }
+}
+
+/// Returns true if neither an earlier request nor a person keeps a command from asking a node.
+pub(super) fn is_askable(state: Option<State>) -> bool {
+    state.is_none_or(|state| state.is_waiting() || state.has_dropped_out())
 }
 
 #[cfg(test)]

@@ -1,50 +1,17 @@
 //! The changes of a job, as they are stored.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use antiphon_wire::Identity;
-use schemars::JsonSchema;
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::scope::Gap;
+use super::state::{NodeCounts, Reason, State};
 
 /// Limit on the nodes of a job. Beyond it, the job is refused.
 pub(super) const NODES_MAX: usize = 1_000_000;
-
-/// The state of a node in a job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum State {
-    Done,
-    /// The node has reported a failure, or its steps were undone.
-    Failed,
-    /// The node was asked and has not answered. It may have acted.
-    Silent,
-    /// The node has started a task, and the command has not seen its end.
-    Running,
-    /// The node belongs to the job, and has not been asked. No other state lets a command ask it.
-    Missed,
-    /// The node is on a list of the user.
-    LeftOut,
-}
-
-/// The number of a job's nodes in each state.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct NodeCounts {
-    /// Nodes that have acted with success.
-    pub done: usize,
-    /// Nodes that have reported a failure, or whose steps were undone.
-    pub failed: usize,
-    /// Nodes that were asked and have not answered. They may have acted.
-    pub silent: usize,
-    /// Nodes that have started a task whose end no command has seen.
-    pub running: usize,
-    /// Nodes that have not been asked yet.
-    pub missed: usize,
-    /// Nodes that the user leaves out.
-    pub left_out: usize,
-}
 
 /// A line after the header. The last record with a node's name decides its state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,21 +19,45 @@ pub struct NodeCounts {
 pub(super) enum Record {
     Done(Names),
     Failed(Names),
+    Passed(Names),
     /// Nodes that may get the request from now on.
     Asked(Names),
     Running(Names),
     #[serde(alias = "not_asked")]
     Missed(Names),
+    /// Nodes that a person wants to be asked once more. They count as missed.
+    Retried(Names),
+    Absent(Names),
     LeftOut(Names),
-    /// Missed nodes that leave the job, because they do not match or are behind an export rule.
-    Unmeant(Names),
+    Dismissed(Names),
+    Unmatched(Names),
+    Unexported(Names),
+    /// Missed nodes that 0.6.0 has removed, because they do not match or are behind an export rule.
+    #[serde(rename = "unmeant")]
+    Removed(Names),
     /// Entries of the user's lists that no search has found yet, so that they may be misspelt.
     Unchecked(Names),
     /// Such entries that a search has found, or whose mistake was reported.
     Checked(Names),
+    /// The reason for the present state of failed or passed nodes. It is untrusted text.
+    Message(Label),
+    /// The id of the task that silent or running nodes have got.
+    Task(Label),
+    /// The region of nodes that are not done.
+    Located(Label),
     /// The regions whose gap has changed, with `None` for one whose nodes are now fixed. The first such
     /// record also fixes the nodes of all regions that it does not name.
     Regions(BTreeMap<String, Option<Gap>>),
+    /// Further regions that the job has reached.
+    Covered(BTreeSet<String>),
+    /// A region that a person has dismissed.
+    RegionDismissed(String),
+    /// No gateway has answered the search that fixes the job's nodes.
+    Blind,
+    /// The job searches all regions again, after a search without a gateway.
+    Reopened,
+    Held(Hold),
+    HoldEnded,
     /// The time after which nodes refuse all requests that were sent so far.
     RequestsExpireMs(u64),
     /// The run of a playbook that holds the nodes of the next record, until it ends.
@@ -74,7 +65,7 @@ pub(super) enum Record {
     RunEnded(String),
     /// The time at which the job was finished. It counts only as the last record.
     FinishedMs(u64),
-    /// The numbers that replace the names of an expired job.
+    /// The numbers that replace the names of a finished job that has expired.
     Shrunk(NodeCounts),
 }
 
@@ -82,17 +73,20 @@ pub(super) enum Record {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Names(pub(super) Vec<Identity>);
 
-impl NodeCounts {
-    pub(super) fn add(&mut self, state: State) {
-        *match state {
-            State::Done => &mut self.done,
-            State::Failed => &mut self.failed,
-            State::Silent => &mut self.silent,
-            State::Running => &mut self.running,
-            State::Missed => &mut self.missed,
-            State::LeftOut => &mut self.left_out,
-        } += 1;
-    }
+/// A text that several nodes share.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Label {
+    pub(super) text: String,
+    pub(super) nodes: Names,
+}
+
+/// The run of a playbook that has failed or was stopped. The job asks no node until a person decides.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Hold {
+    pub(crate) run: String,
+    /// The nodes that have failed in that run, and are neither retried nor dismissed yet. The hold ends
+    /// with the last of them.
+    pub(crate) failed: BTreeSet<Identity>,
 }
 
 impl Record {
@@ -102,10 +96,15 @@ impl Record {
         match state {
             State::Done => Self::Done(names),
             State::Failed => Self::Failed(names),
+            State::Passed => Self::Passed(names),
             State::Silent => Self::Asked(names),
             State::Running => Self::Running(names),
             State::Missed => Self::Missed(names),
-            State::LeftOut => Self::LeftOut(names),
+            State::Absent => Self::Absent(names),
+            State::LeftOut(Reason::Listed) => Self::LeftOut(names),
+            State::LeftOut(Reason::Dismissed) => Self::Dismissed(names),
+            State::LeftOut(Reason::Unmatched) => Self::Unmatched(names),
+            State::LeftOut(Reason::Unexported) => Self::Unexported(names),
         }
     }
 
@@ -123,14 +122,28 @@ impl Record {
         let (state, Names(nodes)) = match self {
             Self::Done(names) => (State::Done, names),
             Self::Failed(names) => (State::Failed, names),
+            Self::Passed(names) => (State::Passed, names),
             Self::Asked(names) => (State::Silent, names),
             Self::Running(names) => (State::Running, names),
-            Self::Missed(names) => (State::Missed, names),
-            Self::LeftOut(names) => (State::LeftOut, names),
-            Self::Unmeant(_)
+            Self::Missed(names) | Self::Retried(names) => (State::Missed, names),
+            Self::Absent(names) => (State::Absent, names),
+            Self::LeftOut(names) => (State::LeftOut(Reason::Listed), names),
+            Self::Dismissed(names) => (State::LeftOut(Reason::Dismissed), names),
+            Self::Unmatched(names) => (State::LeftOut(Reason::Unmatched), names),
+            Self::Unexported(names) => (State::LeftOut(Reason::Unexported), names),
+            Self::Removed(_)
             | Self::Unchecked(_)
             | Self::Checked(_)
+            | Self::Message(_)
+            | Self::Task(_)
+            | Self::Located(_)
             | Self::Regions(_)
+            | Self::Covered(_)
+            | Self::RegionDismissed(_)
+            | Self::Blind
+            | Self::Reopened
+            | Self::Held(_)
+            | Self::HoldEnded
             | Self::RequestsExpireMs(_)
             | Self::RunBegun(_)
             | Self::RunEnded(_)
@@ -138,6 +151,19 @@ impl Record {
             | Self::Shrunk(_) => return None,
         };
         Some((state, nodes))
+    }
+}
+
+impl Label {
+    /// Returns one label for each text that these nodes have.
+    pub(super) fn for_all<'a>(
+        nodes: impl Iterator<Item = (&'a Identity, &'a str)>,
+    ) -> impl Iterator<Item = Self> {
+        let mut by_text: BTreeMap<&str, Vec<Identity>> = BTreeMap::new();
+        for (node, text) in nodes {
+            by_text.entry(text).or_default().push(node.clone());
+        }
+        by_text.into_iter().map(|(text, nodes)| Self { text: text.to_owned(), nodes: Names(nodes) })
     }
 }
 

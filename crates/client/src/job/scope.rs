@@ -27,6 +27,8 @@ pub(crate) enum Gap {
     Unnamed(u64),
     /// The latest search had `--strict`, and the region has no list of all its nodes.
     Unlisted,
+    /// The gateways no longer report the region, for example because an operator has removed it.
+    Unexpected,
 }
 
 /// The part of the fleet that a search has seen.
@@ -49,6 +51,11 @@ pub(crate) enum Coverage {
 }
 
 impl Coverage {
+    /// Returns true for a broadcast that no gateway has judged.
+    pub(crate) fn is_guess(&self) -> bool {
+        matches!(self, Self::Regions { is_guess: true, .. })
+    }
+
     /// Returns true if the search leaves no gap in the region that a node's reply names.
     pub(crate) fn is_complete_in(&self, region: Option<&str>) -> bool {
         match (self, region) {
@@ -65,6 +72,14 @@ impl Coverage {
 impl Scope {
     pub(crate) fn is_empty(&self) -> bool {
         matches!(self, Self::Regions(regions) if regions.is_empty())
+    }
+
+    /// Returns true if no region is known to be unreached, or to have missed nodes.
+    pub(crate) fn lacks_only_lists(&self) -> bool {
+        match self {
+            Self::Everywhere => true,
+            Self::Regions(open) => open.values().all(|gap| *gap == Gap::Unlisted),
+        }
     }
 
     /// Returns true if the nodes of a region are not fixed yet.
@@ -121,7 +136,7 @@ impl Gap {
     /// Returns the number of known nodes that may be missing, if a search has reached the region.
     pub(crate) fn nodes(self) -> Option<u64> {
         match self {
-            Self::Unreached => None,
+            Self::Unreached | Self::Unexpected => None,
             Self::Unnamed(nodes) => Some(nodes),
             Self::Unlisted => Some(0),
         }
@@ -132,6 +147,8 @@ impl Gap {
         match coverage {
             Coverage::Whole => None,
             Coverage::Regions { gaps, is_guess, .. } => match gaps.get(region) {
+                None if !*is_guess => Some(Self::Unexpected),
+                Some(Some(Self::Unreached)) if self == Self::Unexpected => Some(Self::Unreached),
                 None | Some(Some(Self::Unreached)) => Some(self),
                 // Only a gateway can report that the missed nodes are back.
                 Some(None) if *is_guess && self != Self::Unreached => Some(self),

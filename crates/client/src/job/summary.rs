@@ -7,12 +7,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::progress::Progress;
-use super::record::NodeCounts;
-use super::scope::Scope;
+use super::scope::{Gap, Scope};
+use super::state::{NodeCounts, State};
 use crate::text::some_nodes;
 
-/// The maximum number of regions to name, because a hub may have a thousand sites.
-const NAMED: usize = 20;
+/// The maximum number of open regions to name, because a hub may have a thousand sites.
+const OPEN_NAMED: usize = 20;
+/// The maximum number of covered regions to name. Beyond it, a line has their number.
+const COVERED_NAMED: usize = 10;
 
 /// The state of a stored job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -26,8 +28,27 @@ pub struct JobSummary {
     pub finished: bool,
     /// The number of nodes in each state.
     pub counts: NodeCounts,
+    /// The number of further nodes, which have passed all steps that they got from a playbook that ended
+    /// early. They keep the job open.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    pub passed: usize,
+    /// The number of the missed nodes that were absent during a search with a filter, and may not match.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    pub may_not_match: usize,
     /// The regions that are still to be searched; null if all are.
     pub regions: Option<Vec<OpenRegion>>,
+    /// The regions that the job has reached.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    pub covered_regions: Vec<String>,
+    /// The regions that a person has dismissed.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    pub dismissed_regions: Vec<String>,
+    /// True if no gateway has answered the job's search, so that it may have overlooked regions.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    pub without_gateway: bool,
+    /// The run of a playbook whose failure keeps the job from asking nodes; null if the job is not held.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    pub held_by: Option<String>,
 }
 
 /// A region that is still to be searched.
@@ -38,6 +59,9 @@ pub struct OpenRegion {
     pub region: String,
     /// The least number of missed nodes that it has not named; null if no search has reached it.
     pub unnamed: Option<u64>,
+    /// The reason, for people.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    pub reason: String,
 }
 
 impl JobSummary {
@@ -45,35 +69,53 @@ impl JobSummary {
         let regions = match &progress.scope {
             Scope::Everywhere => None,
             Scope::Regions(open) => {
-                let open = open.iter().map(|(region, gap)| OpenRegion {
-                    region: region.clone(),
-                    unnamed: gap.nodes(),
-                });
-                Some(open.collect())
+                Some(open.iter().map(|(region, gap)| OpenRegion::new(region, *gap)).collect())
             }
         };
+        let finished = progress.is_finished();
         Self {
             name: file.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
             file: file.to_string_lossy().into_owned(),
-            finished: progress.is_finished(),
+            finished,
             counts: progress.counts(),
+            passed: progress.count(|state| state == State::Passed),
+            may_not_match: progress.count(|state| state == State::Absent),
             regions,
+            covered_regions: progress.covered.iter().cloned().collect(),
+            dismissed_regions: progress.dismissed_regions.iter().cloned().collect(),
+            without_gateway: progress.is_blind,
+            held_by: progress.hold.as_ref().filter(|_| !finished).map(|hold| hold.run.clone()),
         }
+    }
+
+    /// Returns what the job has achieved, for people: `12 done in ap, eu, us`.
+    pub(crate) fn done(&self) -> String {
+        let regions = match self.covered_regions.len() {
+            0 => String::new(),
+            1..=COVERED_NAMED => format!(" in {}", self.covered_regions.join(", ")),
+            count => format!(" in {count} regions"),
+        };
+        format!("{} done{regions}", self.counts.done)
     }
 
     /// Returns what keeps the job from being finished, for people.
     pub(crate) fn left(&self) -> String {
         let NodeCounts { failed, silent, running, missed, .. } = self.counts;
-        let counts =
-            [(failed, "failed"), (silent, "silent"), (running, "running"), (missed, "missed")];
+        let counts = [
+            (failed, "failed"),
+            (self.passed, "passed"),
+            (silent, "silent"),
+            (running, "running"),
+            (missed - self.may_not_match, "missed"),
+            (self.may_not_match, "missed that may not match"),
+        ];
         let counts = counts.into_iter().filter(|(count, _)| *count > 0);
         let mut parts: Vec<_> = counts.map(|(count, state)| format!("{count} {state}")).collect();
         match &self.regions {
             None => parts.push("no complete search".to_owned()),
             Some(regions) if regions.is_empty() => {}
             Some(regions) => {
-                let regions: Vec<_> = regions.iter().map(OpenRegion::describe).collect();
-                parts.push(some_nodes(regions.iter().map(String::as_str), NAMED));
+                parts.push(some_nodes(regions.iter().map(|it| it.reason.as_str()), OPEN_NAMED));
             }
         }
         if parts.is_empty() { "nothing".to_owned() } else { parts.join(", ") }
@@ -81,12 +123,14 @@ impl JobSummary {
 }
 
 impl OpenRegion {
-    fn describe(&self) -> String {
-        let Self { region, unnamed } = self;
-        match unnamed {
-            None => format!("{region} not reached"),
-            Some(0) => format!("perhaps nodes in {region}"),
-            Some(count) => format!("{} in {region}", human::count(*count, "unnamed node")),
-        }
+    fn new(region: &str, gap: Gap) -> Self {
+        let reason = match gap {
+            Gap::Unreached => format!("{region} not reached"),
+            Gap::Unnamed(0) => format!("perhaps nodes in {region}"),
+            Gap::Unnamed(count) => format!("{} in {region}", human::count(count, "unnamed node")),
+            Gap::Unlisted => format!("{region} without a list"),
+            Gap::Unexpected => format!("{region} no longer expected"),
+        };
+        Self { region: region.to_owned(), unnamed: gap.nodes(), reason }
     }
 }

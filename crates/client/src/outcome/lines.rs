@@ -5,12 +5,17 @@ use std::collections::BTreeSet;
 use antiphon_output::quoted;
 use antiphon_wire::Identity;
 
+use super::steps::{hold, steps};
 use super::{Ending, JobRun, JobUse, Offer};
 use crate::job::{Job, State, date};
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a line.
 const NAMED: usize = 100;
+/// The same for a line with a message.
+const NAMED_WITH_MESSAGE: usize = 10;
+/// The maximum number of messages for one state. `antiphon jobs show` has all.
+const MESSAGES_SHOWN: usize = 10;
 
 /// Returns the closing lines of a command.
 pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
@@ -35,6 +40,7 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
                 lines.extend(standing(run.job));
             } else {
                 lines.extend(gaps(ending));
+                lines.extend(reason_to_stop(run.job, ending));
                 lines.extend(offer(run, ending));
             }
         }
@@ -92,42 +98,86 @@ fn silent_nodes(job: &Job) -> Option<String> {
 fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
     let mut lines = Vec::new();
     for (state, text) in [
-        (State::Failed, "check these nodes, which have failed, and are not asked again"),
-        (State::Running, "check these nodes, which have started the task without a known result"),
+        (State::Failed, "have failed, and are not asked again"),
+        (State::Passed, "have passed the steps that they got, and are not asked again"),
+        (State::Running, "have started the task without a known result"),
     ] {
-        lines.extend(names(job.earlier(state)).map(|nodes| format!("warning: {text}: {nodes}")));
-    }
-    // The result of a first run shows these nodes already.
-    if !job.has_history() {
-        return lines;
+        let Some(nodes) = names(job.earlier(state)) else { continue };
+        lines.push(format!("warning: check these nodes, which {text}: {nodes}"));
+        lines.extend(messages(job, state));
     }
     let is_shown = job.is_named() || shows_missed_nodes(ending);
     let shown: BTreeSet<_> = ending.shortfall.missed.names().filter(|_| is_shown).collect();
-    let missed = job.progress().in_state(State::Missed);
-    if let Some(nodes) = names(missed.filter(|node| !shown.contains(node.as_str()))) {
-        lines.push(format!("These nodes were missed, and have not been asked yet: {nodes}"));
-    }
+    let waiting = |state| job.progress().in_state(state);
+    // The result of a first run shows these nodes already.
+    let missed =
+        waiting(State::Missed).filter(|node| job.has_history() && !shown.contains(node.as_str()));
     lines
+        .extend(names(missed).map(|nodes| format!("These nodes have not been asked yet: {nodes}")));
+    let absent = waiting(State::Absent).filter(|_| job.has_history() || job.is_named());
+    lines.extend(names(absent).map(|nodes| {
+        format!("These nodes were absent, may not match, and have not been asked yet: {nodes}")
+    }));
+    lines
+}
+
+/// Returns a line for each message of the nodes in a state.
+fn messages(job: &Job, state: State) -> impl Iterator<Item = String> {
+    let groups = job.progress().messages.group(job.earlier(state)).into_iter();
+    let lines = groups.filter_map(|(message, nodes)| {
+        let nodes = some_nodes(nodes.into_iter().map(Identity::as_str), NAMED_WITH_MESSAGE);
+        Some(format!("  {nodes}: {}", message?))
+    });
+    lines.take(MESSAGES_SHOWN)
 }
 
 /// Returns what is left of a named job, and how to go on.
 fn standing(job: &Job) -> Vec<String> {
     let Some(summary) = job.summary() else { return Vec::new() };
-    let (name, counts) = (&summary.name, summary.counts);
-    if let Some(at_ms) = job.progress().finished_ms {
-        return vec![format!("Job {name} was finished at {}: {} done", date(at_ms), counts.done)];
+    let (name, done) = (&summary.name, summary.done());
+    let mut lines = Vec::new();
+    if summary.without_gateway {
+        lines.push(
+            "note: no gateway has answered, so the job may lack regions; a later run that meets one searches them all"
+                .to_owned(),
+        );
     }
-    let step = if let Some(run) = job.progress().runs.first() {
-        format!("  A run was interrupted. To continue it: antiphon playbook resume {run}")
-    } else if counts.failed + counts.silent + counts.running > 0 {
-        format!("  To see the nodes, and how to go on: antiphon jobs show {name}")
+    if let Some(at_ms) = job.progress().finished_ms {
+        lines.push(format!("Job {name} was finished at {}: {done}", date(at_ms)));
+        return lines;
+    }
+    lines.push(format!("Job {name} is not finished: {done}; left: {}", summary.left()));
+    lines.push(format!("  To see its nodes: antiphon jobs show {name}"));
+    let steps = steps(name, job.progress(), &wait_or_brake(job));
+    lines.extend(steps.iter().map(|step| format!("  {step}")));
+    lines
+}
+
+/// Returns the step for the nodes and regions that a named job has not reached yet.
+fn wait_or_brake(job: &Job) -> String {
+    let progress = job.progress();
+    let waits_for_new_nodes = progress.count(State::is_waiting) > progress.retried().count();
+    if let Some(failures) = job.excess_failures() {
+        format!("{} Retry or dismiss them.", too_many(failures))
+    } else if job.is_at_limit() && (waits_for_new_nodes || !progress.scope.is_empty()) {
+        "The job has reached its --limit. To go on, raise or omit that.".to_owned()
     } else {
-        "  Repeat this command later. It asks no node twice.".to_owned()
-    };
-    vec![
-        format!("Job {name} is not finished: {} done; left: {}", counts.done, summary.left()),
-        step,
-    ]
+        "Repeat this command later. It asks no node twice.".to_owned()
+    }
+}
+
+/// Returns the reason why a command without `--job` has not asked all its nodes.
+fn reason_to_stop(job: &Job, ending: &Ending<'_>) -> Option<String> {
+    if !ending.is_stopped() {
+        return None;
+    }
+    job.excess_failures().map(too_many).or_else(|| hold(&job.summary()?.name, job.progress()))
+}
+
+fn too_many(failures: usize) -> String {
+    format!(
+        "No further node is asked, because --stop-at does not allow {failures} failed or silent."
+    )
 }
 
 /// Returns the option that finishes a job without a name.

@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use antiphon_playbook::Mask;
 use antiphon_wire::Identity;
 
-use super::AGENT;
 use super::ask::{Asked, error_message, silent};
 use super::follow::follow;
 use super::outcome::{Outcome, State};
 use super::request::{LimitError, Run};
+use super::{AGENT, Inputs};
 use crate::client::Client;
 use crate::ddl::DdlError;
-use crate::job::State as NodeState;
+use crate::job::{NodeResult, State as NodeState};
 use crate::reach::RouteWatch;
 use crate::request::RequestError;
 use crate::rpc::{Batches, CallError};
@@ -28,6 +29,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 const INTERRUPTED: &str = "interrupted before the task was started";
 /// The reason for nodes whose batch was held back.
 const HELD_BACK: &str = "not started, because there is no route to its region";
+/// The reason for nodes whose batch `--stop-at` forbids.
+const STOPPED: &str = "not started, because too many nodes have failed";
 
 /// An event during a run.
 #[derive(Debug)]
@@ -93,6 +96,10 @@ pub async fn run_in_batches(
     let mut routes = RouteWatch::new(run.collective, AGENT, "run_no_wait");
     let mut needs_pause = false;
     for (index, batch) in ready.chunks(size).enumerate() {
+        if client.job.is_task(run.id.request_id()) && client.job.excess_failures().is_some() {
+            outcomes.extend(not_run(batch.to_vec(), STOPPED, progress));
+            continue;
+        }
         if std::mem::take(&mut needs_pause) {
             pause(client, batches.map_or(Duration::ZERO, |batches| batches.pause)).await;
         }
@@ -184,18 +191,27 @@ fn note_results(client: &mut Client, run: &Run<'_>, outcomes: &[Outcome], runnin
     if !client.job.is_task(run.id.request_id()) {
         return;
     }
+    let mask = secrets(run.inputs);
     for outcome in outcomes {
         let result = match outcome.state {
-            State::Succeeded => NodeState::Done,
-            State::Running => running,
+            State::Succeeded => NodeState::Done.into(),
+            State::Running => running.into(),
             // This changes only nodes that got the start. The others stay askable.
-            State::Failed | State::NotRun => NodeState::Failed,
+            State::Failed | State::NotRun => {
+                NodeResult { state: NodeState::Failed, message: mask.text(&outcome.reason) }
+            }
             State::Silent => continue,
         };
         client.job.set_result(outcome.node.as_str(), result);
     }
     // After an error, the results stay in memory. The next start or the end of the command reports it.
     client.job.save().ok();
+}
+
+/// Returns the mask for the inputs that a task marks as sensitive, because nodes may repeat them.
+pub(crate) fn secrets(inputs: &Inputs) -> Mask {
+    let secrets = inputs.values.iter().filter(|(name, _)| inputs.secret.contains(*name));
+    Mask::of(secrets.map(|(_, value)| value))
 }
 
 /// The nodes that did not confirm the start of a task.

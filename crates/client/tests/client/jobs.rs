@@ -1,7 +1,12 @@
 //! A command reports what it has missed, and `--except` finishes the job.
 
+mod amending;
+mod brakes;
+mod holds;
+mod identity;
 mod missed;
 mod named;
+mod regions;
 mod returning;
 mod slips;
 mod slow;
@@ -15,11 +20,13 @@ use antiphon_client::config::Profile;
 use antiphon_client::{Client, Environment, one_line};
 use antiphon_reach::Absence;
 use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind, RegionReport};
+use serde_json::Value;
 use tempfile::TempDir;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::evidence::{Lists, gateway, gateway_with_lists};
+use crate::machines::{self, machine};
 use crate::nodes::{failing, silent};
 use crate::support::{
     Ended, Log, Script, client, config, good, memory, node, run, run_in, run_with,
@@ -42,6 +49,8 @@ enum Us {
     Disconnected(u64),
     Lost,
     Away,
+    /// The gateway no longer expects the region.
+    Removed,
 }
 
 /// The test's control of that state.
@@ -55,6 +64,7 @@ impl Switch {
 
 impl Site {
     fn empty() -> Self {
+        machines::reset();
         Self {
             broker: memory(),
             log: Log::default(),
@@ -70,6 +80,27 @@ impl Site {
         (site, us)
     }
 
+    /// Returns a site whose regions have lists, and whose nodes are [`machines`].
+    async fn of_machines(nodes: &[&'static str]) -> (Self, Switch) {
+        let (site, us) = Self::with_us(Us::Disconnected(0), &[]).await;
+        for node in nodes {
+            site.start(&[(node, machine)]).await;
+        }
+        site.lists.set(nodes, Absence::Silent);
+        (site, us)
+    }
+
+    /// Switches a machine off or on, and lists it so.
+    fn set_power(&self, node: &str, is_on: bool) {
+        machines::with(node, |machine| machine.answers_left = (!is_on).then_some(0));
+        self.lists.set(&[node], if is_on { Absence::Silent } else { Absence::Disconnected });
+    }
+
+    /// Returns the nodes of a job, as `jobs show` has them.
+    async fn nodes_of(&self, job: &str) -> Value {
+        self.jobs(&format!("show {job} -j")).await.json()["nodes"].clone()
+    }
+
     /// Starts nodes, and lists them as connected.
     async fn connect(&self, nodes: &[&'static str]) {
         for node in nodes {
@@ -81,9 +112,15 @@ impl Site {
     /// Returns a site with these nodes, whose gateway knows the regions `eu` and `us`.
     async fn with_us(state: Us, nodes: &[(&'static str, Script)]) -> (Self, Switch) {
         let site = Self::empty();
+        let switch = site.start_gateway(state).await;
+        site.start(nodes).await;
+        (site, switch)
+    }
+
+    async fn start_gateway(&self, state: Us) -> Switch {
         let state = Arc::new(Mutex::new(state));
         let switch = Switch(state.clone());
-        gateway_with_lists(&site.broker, "eu-1", site.lists.clone(), move |answer, _| {
+        gateway_with_lists(&self.broker, "eu-1", self.lists.clone(), move |answer, _| {
             answer.region = Some("eu".to_owned());
             answer.carried = 10;
             answer.regions.remove("ap");
@@ -93,6 +130,7 @@ impl Site {
             let us = answer.regions.get_mut("us").unwrap();
             let kind = match *state.lock().unwrap() {
                 Us::Disconnected(count) => return us.disconnected = count,
+                Us::Removed => return drop(answer.regions.remove("us")),
                 Us::Lost => ObstacleKind::Blocked,
                 Us::Away => ObstacleKind::Away,
             };
@@ -101,8 +139,7 @@ impl Site {
             us.delivery = Some(Delivery::Dropped("no-route".to_owned()));
         })
         .await;
-        site.start(nodes).await;
-        (site, switch)
+        switch
     }
 
     async fn with(nodes: &[(&'static str, Script)]) -> Self {
@@ -173,6 +210,7 @@ impl Site {
         };
         let mut environment = self.environment(except);
         environment.job = take("--job");
+        environment.stop_at = take("--stop-at");
         environment.job_expires =
             take("--expires").map(|it| humantime::parse_duration(&it).unwrap());
         environment.allow_missing_regions.extend(take("--allow-missing-regions"));
@@ -271,7 +309,7 @@ async fn stored_file_has_the_asked_nodes_and_those_of_the_users_list() {
     assert_eq!((last.code(), last.json()["replies"].to_string()), (0, "[]".to_owned()));
     assert_eq!(site.acted(), ["a.far.us", "b", "c"]);
     assert_eq!(fs::read_to_string(&list).unwrap(), text);
-    assert!(!stored.contains("hush") && !stored.contains("no luck"), "{stored}");
+    assert!(!stored.contains("hush") && stored.contains("no luck"), "{stored}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -16,6 +16,7 @@ mod filters;
 mod golden;
 mod jobs;
 mod keys;
+mod machines;
 mod names;
 mod nodes;
 mod openbolt;

@@ -311,7 +311,8 @@ fn matches(identity: &str, filter: &Filter) -> bool {
     } else if identity.starts_with("lean") {
         filter.agent.is_empty()
     } else {
-        !identity.starts_with("plain") || filter.class.is_empty()
+        let has_class = !identity.starts_with("plain") && !crate::machines::is_changed(identity);
+        has_class || filter.class.is_empty()
     }
 }
 

@@ -68,7 +68,7 @@ fn all() -> Vec<Published> {
         printed::<client::TaskDocument<'_>>(&["tasks show"]),
         printed::<render::TaskRunDocument<'_>>(&["tasks run", "tasks status"]),
         printed::<client::JobsDocument>(&["jobs", "jobs forget"]),
-        printed::<client::JobDocument<'_>>(&["jobs show", "jobs retry"]),
+        printed::<client::JobDocument<'_>>(&["jobs show", "jobs retry", "jobs dismiss"]),
         written::<AuditLine>("A line of the audit log"),
     ]
 }

@@ -27,7 +27,7 @@ impl DiscoveryArgs {
         match std::mem::take(&mut way.revisit) {
             Revisit::Fleet { returned } => {
                 found = Box::pin(self.find_all(way, wanted, session)).await?;
-                found.note_unmatched(&returned, session.client);
+                found.note_unmatched(&returned, purpose, session.client).await?;
             }
             Revisit::Nodes { returned, obstacles } => {
                 found = Box::pin(self.find_among(&returned, wanted, session)).await?;
@@ -104,13 +104,16 @@ impl DiscoveryArgs {
             let (answered, mut reach) = self.broadcast(Some(nodes), &wanted, session).await?;
             super::print_warnings(&answered, session.console);
             // A further node that has just returned was not asked whether it matches.
-            reach.unmeant.retain(|name| nodes.iter().any(|node| node.as_str() == name));
+            reach.unmatched.retain(|name| nodes.iter().any(|node| node.as_str() == name));
             found.nodes = answered.nodes.into_iter().filter(|node| nodes.contains(node)).collect();
             found.reach = reach;
             // A node that has returned without the agent answers neither ping of the search.
-            found.note_unmatched(nodes, session.client);
+            found
+                .note_unmatched(nodes, self.purpose(session.client, &wanted), session.client)
+                .await?;
         }
         found.reach.coverage = Coverage::Unknown;
+        found.reach.reached.clear();
         found.duration = start.elapsed();
         Ok(found)
     }

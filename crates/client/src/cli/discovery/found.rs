@@ -6,10 +6,11 @@ use std::time::Duration;
 use antiphon_errors::Exit;
 use antiphon_wire::Identity;
 
+use crate::cli::answering::alive;
 use crate::cli::reach::{Purpose, Reach};
 use crate::cli::session::Session;
 use crate::cli::{CommandError, Verdict, end};
-use crate::client::Client;
+use crate::client::{Client, ExchangeError};
 use crate::console::Console;
 use crate::outcome::JobUse;
 use crate::reach::Audience;
@@ -55,19 +56,28 @@ impl Found {
         self.reach.examine_last_request(audience, purpose, session).await;
     }
 
-    /// Notes that nodes do not match if they were alive just before a search that is complete in their
-    /// region, and has neither found nor missed them.
-    pub(super) fn note_unmatched(&mut self, alive: &[Identity], client: &Client) {
-        if alive.is_empty() {
-            return;
+    /// Notes that nodes do not match if a search that is complete in their region has neither found nor
+    /// missed them, and they were alive before and after it. `returned` has those that were alive before.
+    pub(super) async fn note_unmatched(
+        &mut self,
+        returned: &[Identity],
+        purpose: Purpose<'_>,
+        client: &mut Client,
+    ) -> Result<(), ExchangeError> {
+        if returned.is_empty() {
+            return Ok(());
         }
         let found = self.nodes.iter().map(Identity::as_str);
         let may_match: BTreeSet<_> = found.chain(self.reach.shortfall.missed.names()).collect();
-        let others = alive.iter().filter(|node| {
+        let unexplained = returned.iter().filter(|node| {
             !may_match.contains(node.as_str())
+                && !self.reach.unmatched.contains(node.as_str())
                 && self.reach.coverage.is_complete_in(client.region(node.as_str()))
         });
-        self.reach.unmeant.extend(others.map(ToString::to_string));
+        // A region without a list does not report a node that has died since the first ping.
+        let unmatched = alive(&unexplained.cloned().collect::<Vec<_>>(), purpose, client).await?;
+        self.reach.unmatched.extend(unmatched.iter().map(ToString::to_string));
+        Ok(())
     }
 
     /// Returns the keys that a document has besides the nodes' results.

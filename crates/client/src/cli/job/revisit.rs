@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 use antiphon_wire::Identity;
 
+use crate::cli::answering::alive;
 use crate::cli::reach::Purpose;
-use crate::client::{Client, ExchangeError, Targets};
-use crate::discovery::{Continue, Pong, ping_until_quiet};
+use crate::client::{Client, ExchangeError};
 use crate::groups::GROUP_MAX;
 use crate::job::{Job, Scope, State};
 use crate::reach::{Finding, about_obstacles};
@@ -90,25 +90,12 @@ fn may_fix_region(scope: &Scope, obstacles: &Finding) -> bool {
     open.keys().any(|region| !blocked.contains(region))
 }
 
-/// Returns the missed nodes that answer a ping.
+/// Returns the nodes for which the job waits, and that answer a ping.
 async fn returned(
     job: &Job,
-    Purpose { collective, timeout, .. }: Purpose<'_>,
+    purpose: Purpose<'_>,
     client: &mut Client,
 ) -> Result<Vec<Identity>, ExchangeError> {
-    let missed: Vec<_> = job.progress().in_state(State::Missed).cloned().collect();
-    if missed.is_empty() {
-        return Ok(missed);
-    }
-    let mut awaited: BTreeSet<_> = missed.iter().cloned().collect();
-    let mut returned = Vec::new();
-    let mut add = |pong| {
-        if let Pong::Answer { sender, .. } = pong {
-            returned.extend(awaited.take(sender.as_str()));
-        }
-        if awaited.is_empty() { Continue::No } else { Continue::Yes }
-    };
-    ping_until_quiet(client, collective, Targets::Nodes(&missed), (timeout, timeout), &mut add)
-        .await?;
-    Ok(returned)
+    let waiting: Vec<_> = job.progress().in_states(State::is_waiting).cloned().collect();
+    alive(&waiting, purpose, client).await
 }

@@ -1,11 +1,13 @@
 //! The documents of `antiphon jobs`.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
+use antiphon_wire::Identity;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::job::{Content, JobSummary, State, date, now_ms};
+use crate::job::{Content, JobSummary, Reason, State, date, now_ms};
 
 /// The stored jobs of this user on this machine, the latest first.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -20,9 +22,9 @@ pub struct JobsDocument {
 #[serde(tag = "schema", rename = "antiphon.job-nodes.v1")]
 pub struct JobDocument<'a> {
     /// The job.
-    pub(super) job: ListedJob,
-    /// The nodes by their state. A named job that has expired may have lost them.
-    pub(super) nodes: Nodes<'a>,
+    job: ListedJob,
+    /// The nodes by their state. A named job that is finished and has expired may have lost them.
+    nodes: Nodes<'a>,
 }
 
 /// One job. For a file of 0.5.0, its selection, user and times are null.
@@ -60,19 +62,44 @@ pub(super) struct ListedJob {
 
 /// The names of a job's nodes.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(super) struct Nodes<'a> {
+struct Nodes<'a> {
     /// Nodes that have acted with success.
-    pub(super) done: Vec<&'a str>,
+    done: Vec<&'a str>,
     /// Nodes that have reported a failure, or whose steps were undone.
-    pub(super) failed: Vec<&'a str>,
+    failed: Vec<&'a str>,
     /// Nodes that were asked and have not answered. They may have acted.
-    pub(super) silent: Vec<&'a str>,
+    silent: Vec<&'a str>,
     /// Nodes that have started a task whose end no command has seen.
-    pub(super) running: Vec<&'a str>,
-    /// Nodes that have not been asked yet.
-    pub(super) missed: Vec<&'a str>,
-    /// Nodes that the user leaves out.
-    pub(super) left_out: Vec<&'a str>,
+    running: Vec<&'a str>,
+    /// Nodes that have not been asked yet, or are to be asked once more.
+    missed: Vec<&'a str>,
+    /// Nodes that the user leaves out or has dismissed, and nodes that no longer match.
+    left_out: Vec<&'a str>,
+    /// Nodes that have passed all steps that they got from a playbook that ended early.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    passed: Vec<&'a str>,
+    /// The missed nodes that were absent during a search with a filter.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    may_not_match: Vec<&'a str>,
+    /// The nodes that are left out, by their reason.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    left_out_reasons: LeftOut<'a>,
+    /// The failed and passed nodes by their shortened message, which is untrusted text for people.
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    messages: BTreeMap<&'a str, Vec<&'a str>>,
+}
+
+/// The nodes that a job leaves out.
+#[derive(Debug, Serialize, JsonSchema)]
+struct LeftOut<'a> {
+    /// Nodes on a list of --except.
+    listed: Vec<&'a str>,
+    /// Nodes that a person has dismissed.
+    dismissed: Vec<&'a str>,
+    /// Nodes that are alive, and do not match the filter.
+    unmatched: Vec<&'a str>,
+    /// Nodes from which an export rule keeps the action.
+    unexported: Vec<&'a str>,
 }
 
 impl ListedJob {
@@ -99,14 +126,31 @@ impl ListedJob {
 
 impl<'a> JobDocument<'a> {
     pub(super) fn new(file: &Path, content: &'a Content) -> Self {
-        let names = |state| content.progress.in_state(state).map(|node| node.as_str()).collect();
+        let progress = &content.progress;
+        let names = |wanted: &dyn Fn(State) -> bool| {
+            progress.in_states(wanted).map(Identity::as_str).collect()
+        };
+        let in_state = |wanted| names(&|state| state == wanted);
+        let messages = progress.messages.group(progress.in_states(State::is_open)).into_iter();
+        let messages = messages.filter_map(|(message, nodes)| {
+            Some((message?, nodes.into_iter().map(Identity::as_str).collect()))
+        });
         let nodes = Nodes {
-            done: names(State::Done),
-            failed: names(State::Failed),
-            silent: names(State::Silent),
-            running: names(State::Running),
-            missed: names(State::Missed),
-            left_out: names(State::LeftOut),
+            done: in_state(State::Done),
+            failed: in_state(State::Failed),
+            silent: in_state(State::Silent),
+            running: in_state(State::Running),
+            missed: names(&State::is_waiting),
+            left_out: names(&|state| matches!(state, State::LeftOut(_))),
+            passed: in_state(State::Passed),
+            may_not_match: in_state(State::Absent),
+            left_out_reasons: LeftOut {
+                listed: in_state(State::LeftOut(Reason::Listed)),
+                dismissed: in_state(State::LeftOut(Reason::Dismissed)),
+                unmatched: in_state(State::LeftOut(Reason::Unmatched)),
+                unexported: in_state(State::LeftOut(Reason::Unexported)),
+            },
+            messages: messages.collect(),
         };
         Self { job: ListedJob::new(file, content), nodes }
     }

@@ -4,11 +4,28 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use antiphon_output::table::{Cell, Column, Table};
-use antiphon_output::{human, render};
+use antiphon_output::{human, quoted, render};
 
-use super::document::{JobDocument, ListedJob, Nodes};
+use super::document::ListedJob;
+use crate::job::{Progress, Reason, State};
+use crate::outcome::steps;
 use crate::render::Style;
 use crate::text::clean;
+
+/// The states in the order in which they are shown. Those that need a person come last, above the steps.
+const HEADINGS: [(State, &str); 11] = [
+    (State::Done, "done"),
+    (State::LeftOut(Reason::Listed), "left out by --except"),
+    (State::LeftOut(Reason::Dismissed), "left out, dismissed"),
+    (State::LeftOut(Reason::Unexported), "left out by an export rule"),
+    (State::LeftOut(Reason::Unmatched), "left out, not matching"),
+    (State::Absent, "missed, may not match"),
+    (State::Missed, "missed"),
+    (State::Running, "running"),
+    (State::Passed, "passed the steps that they got"),
+    (State::Silent, "silent"),
+    (State::Failed, "failed"),
+];
 
 /// Returns the table of all jobs.
 pub(super) fn table(jobs: &[ListedJob], style: Style) -> String {
@@ -28,59 +45,76 @@ pub(super) fn table(jobs: &[ListedJob], style: Style) -> String {
 }
 
 /// Returns the properties of a job, its nodes by state, and the next steps.
-pub(super) fn details(JobDocument { job, nodes }: &JobDocument<'_>, style: Style) -> String {
-    let properties = Table::pairs(vec![
-        ("job", job.summary.name.as_str().into()),
+pub(super) fn details(job: &ListedJob, progress: &Progress, style: Style) -> String {
+    let summary = &job.summary;
+    let list =
+        |regions: &[String]| Cell::optional((!regions.is_empty()).then(|| regions.join(", ")));
+    let mut properties = vec![
+        ("job", summary.name.as_str().into()),
         ("action", job.action.as_str().into()),
         ("selection", Cell::optional(job.selection.as_ref())),
         ("user", Cell::optional(job.users.as_ref())),
         ("begun", Cell::optional(job.begun.as_ref())),
         ("expires", Cell::optional(job.expires.as_ref())),
         ("finished", Cell::optional(job.finished_at.as_ref())),
-        ("left", left(job).into()),
-        ("file", job.summary.file.as_str().into()),
-    ]);
-    let Nodes { done, failed, silent, running, missed, left_out } = nodes;
-    let mut text = String::new();
-    for (state, nodes) in [
-        ("done", done),
-        ("left out", left_out),
-        ("missed", missed),
-        ("running", running),
-        ("silent", silent),
-        ("failed", failed),
-    ] {
-        if !nodes.is_empty() {
-            writeln!(text, "\n{state}: {}\n  {}", nodes.len(), nodes.join("\n  ")).ok();
-        }
+        ("regions", list(&summary.covered_regions)),
+    ];
+    if !summary.dismissed_regions.is_empty() {
+        properties.push(("dismissed", list(&summary.dismissed_regions)));
     }
-    let steps = next_steps(job, nodes);
+    properties.extend([("left", left(job).into()), ("file", summary.file.as_str().into())]);
+    let mut text: String =
+        HEADINGS.iter().map(|(state, title)| nodes(progress, *state, title)).collect();
+    let steps = next_steps(job, progress);
     if !steps.is_empty() {
         writeln!(text, "\n{}", steps.join("\n")).ok();
     }
-    render::table(&properties, style.screen()) + &clean(&text)
+    render::table(&Table::pairs(properties), style.screen()) + &clean(&text)
+}
+
+/// Returns the nodes in a state, grouped by their messages. Returns nothing if there are none.
+fn nodes(progress: &Progress, state: State, title: &str) -> String {
+    let mut text = String::new();
+    let count = progress.count(|own| own == state);
+    if count > 0 {
+        writeln!(text, "\n{title}: {count}").ok();
+    }
+    for (message, nodes) in progress.messages.group(progress.in_state(state)) {
+        // The quotes show where the text of a node ends.
+        if let Some(message) = message {
+            writeln!(text, "  {message:?}").ok();
+        }
+        let indent = if message.is_some() { "    " } else { "  " };
+        for node in nodes {
+            writeln!(text, "{indent}{node}").ok();
+        }
+    }
+    text
 }
 
 fn left(job: &ListedJob) -> String {
     let left = job.summary.left();
-    if job.expired { format!("{left} (expired)") } else { left }
+    if job.expired {
+        format!("{left} (expired)")
+    } else if job.summary.held_by.is_some() {
+        format!("{left} (held)")
+    } else {
+        left
+    }
 }
 
-fn next_steps(job: &ListedJob, nodes: &Nodes<'_>) -> Vec<String> {
-    let name = &job.summary.name;
-    let mut steps = Vec::new();
-    if !nodes.failed.is_empty() {
-        steps.push(format!("To ask the failed nodes once more: antiphon jobs retry {name}"));
+fn next_steps(job: &ListedJob, progress: &Progress) -> Vec<String> {
+    let summary = &job.summary;
+    // A file of 0.5.0 has no selection to compare with that of `--job`.
+    let option = if job.expired || job.selection.is_none() {
+        format!("--except {} --strict", quoted(&summary.file))
+    } else {
+        format!("--job {}", summary.name)
+    };
+    let wait = format!("To go on later, and ask no node twice, run its command with {option}");
+    let mut lines = steps(&summary.name, progress, &wait);
+    if summary.without_gateway {
+        lines.push("No gateway has answered its search, so it may lack regions.".to_owned());
     }
-    if let Some(run) = job.runs.first() {
-        steps.push(format!("If its run was interrupted: antiphon playbook resume {run}"));
-    } else if !(nodes.silent.is_empty() && nodes.running.is_empty()) {
-        steps.push(format!(
-            "To ask the nodes once more that may have acted: antiphon jobs retry {name} --silent"
-        ));
-    }
-    if !(steps.is_empty() && nodes.missed.is_empty()) {
-        steps.push("To dismiss nodes, run the job with a list of them: --except FILE".to_owned());
-    }
-    steps
+    lines
 }

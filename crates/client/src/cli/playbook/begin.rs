@@ -198,27 +198,26 @@ impl RunPlaybookArgs {
         session: &mut Session<'_>,
         environment: &Environment,
     ) -> Result<Exit, PlaybookError> {
-        let mut open = finish::open(&prepared, Access::Append, session)?;
+        let mut open = finish::open(&prepared, Access::Append, session).await?;
         let context = SearchContext {
             folder: &prepared.folder,
             own_region: own_region(&self.connect, &prepared, environment)?,
             region_fact: self.region_fact.as_deref(),
         };
-        let found = if open.job.is_idle() {
+        let is_idle = open.job.is_idle() || finish::has_failing_run(&open.job, environment);
+        let found = if is_idle {
             Found::default()
         } else {
             let found = find(&prepared, &context, &mut open, session).await;
             found.inspect_err(|error| release_name(&mut open.job, error))?
         };
-        if found.has_too_few {
-            return Ok(Exit::Warning);
-        }
         let mut job = open.job;
         let mut begun =
             prepared.begun(&found, (&self.connect, &self.tasks), session.client, environment)?;
         // A job that only waits has not looked for the regions that a rollout names.
-        if !(job.is_named() && found.fleet.regions.is_empty()) {
-            let planned = outline(&prepared.playbook, &begun.setup, &found.excluded)?;
+        let only_waits = is_idle || (job.is_named() && found.fleet.regions.is_empty());
+        if !only_waits {
+            let planned = outline(&prepared.playbook, &begun.setup, &found)?;
             warn_of_missing_facts(&planned, session.console);
         }
         begun.setup.fleet.remove(&found.excluded);
@@ -227,7 +226,8 @@ impl RunPlaybookArgs {
             job::store(&mut job, session.client);
         }
         // Programs and webhooks must not run again for a job that has no node left.
-        if begun.setup.fleet.regions.is_empty() && (job.is_named() || !found.excluded.is_empty()) {
+        let has_left_out_all = job.is_named() || !found.excluded.is_empty();
+        if is_idle || (begun.setup.fleet.regions.is_empty() && has_left_out_all) {
             let report = empty_report(prepared.playbook, &begun, omitted.clone())?;
             let report = Report { job: job.summary(), ..report };
             let result = self.print_empty(&report, session.console);
@@ -235,9 +235,9 @@ impl RunPlaybookArgs {
         }
         omitted.job_file = job.path().map(|path| environment.folder.join(path));
         omitted.is_job_named = job.is_named();
-        finish::reserve(&mut job, &begun)?;
+        finish::reserve(&mut job, &begun, session.client).await?;
         let folder = store.create_with(&begun, &omitted, &prepared.text).inspect_err(|_| {
-            job.end_run(&begun.setup.id, |_| NodeState::Missed).ok();
+            job.end_run(&begun.setup.id, None, |_| NodeState::Missed.into()).ok();
         })?;
         screen.begin(&begun);
         let inputs = prepared.inputs;

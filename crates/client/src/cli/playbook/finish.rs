@@ -23,13 +23,13 @@ use crate::cli::{CommandError, Verdict, end, job};
 use crate::client::Client;
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::job::{Access, Acting, Job, JobError, Selection, Work};
+use crate::job::{Access, Acting, Inputs, Job, JobError, Selection, Work};
 use crate::one_line;
 use crate::outcome::{Offer, Run};
 use crate::playbook::{Begun, Fleet, Omitted, Playbook, Report, Secrets, Setup, State, Store};
 
 /// Returns the job of a run.
-pub(super) fn open(
+pub(super) async fn open(
     prepared: &Prepared,
     access: Access,
     session: &mut Session<'_>,
@@ -39,12 +39,16 @@ pub(super) fn open(
         let problem = "the playbook needs exactly one node set, without a limit".to_owned();
         return Err(CommandError::Option { option: job::JOB, problem }.into());
     }
+    let requests = requests_to_nodes(playbook);
+    let mut compared = inputs.clone();
+    compared.retain(|name, _| !playbook.is_secret(name));
     let work = Work {
         action: format!("playbook {}", playbook.name),
         selection: selection(prepared, session.client)?,
-        inputs: json!([inputs, requests_to_nodes(playbook)]),
+        has_secrets: compared.len() < inputs.len(),
+        inputs: Inputs { compared: json!([compared, requests]), all: json!([inputs, requests]) },
     };
-    Ok(job::open(work, access, session)?)
+    Ok(job::open(work, access, session).await?)
 }
 
 /// Returns true if a later run can finish the job of a playbook. It would choose further nodes for a
@@ -92,8 +96,12 @@ pub(super) fn omitted(playbook: &Playbook, found: &Found) -> Omitted {
 }
 
 /// Adds the nodes of a new run to its job.
-pub(super) fn reserve(job: &mut Job, begun: &Begun) -> Result<(), CommandError> {
-    job.begin(&identities(&begun.setup.fleet), Acting::Playbook)?;
+pub(super) async fn reserve(
+    job: &mut Job,
+    begun: &Begun,
+    client: &mut Client,
+) -> Result<(), CommandError> {
+    job::begin(job, &identities(&begun.setup.fleet), Acting::Playbook, client).await?;
     Ok(job.reserve(&begun.setup.id)?)
 }
 
@@ -123,11 +131,21 @@ pub(super) fn reopen(
 
 /// Returns true if a run may still ask its nodes.
 pub(in crate::cli) fn holds_nodes(run: &str, environment: &Environment) -> bool {
-    let state = || {
-        let (folder, begun) = Store::of(environment).ok()?.find(Some(run)).ok()?;
-        Some(report(&folder, &begun, &stored_playbook(&folder).ok()?).ok()?.state)
-    };
-    matches!(state(), Some(State::Running | State::Interrupted))
+    open_report(run, environment).is_some()
+}
+
+/// Returns true if a run of the job was interrupted after its failure, or after a request to stop. It has
+/// not held the job yet, because it has not ended.
+pub(super) fn has_failing_run(job: &Job, environment: &Environment) -> bool {
+    let mut reports = job.progress().runs.iter().filter_map(|run| open_report(run, environment));
+    reports.any(|report| report.error.is_some())
+}
+
+/// Returns the report of a run that has not ended.
+fn open_report(run: &str, environment: &Environment) -> Option<Report> {
+    let (folder, begun) = Store::of(environment).ok()?.find(Some(run)).ok()?;
+    let report = report(&folder, &begun, &stored_playbook(&folder).ok()?).ok()?;
+    matches!(report.state, State::Running | State::Interrupted).then_some(report)
 }
 
 /// Stores the results of a run that has ended, and adds the job to its report.
@@ -138,7 +156,9 @@ pub(super) fn add_results(
     console: &mut Console,
 ) {
     let results = Results::of(playbook, report);
-    if let Err(error) = job.end_run(&report.run, |node| results.state(node.as_str())) {
+    if let Err(error) =
+        job.end_run(&report.run, results.to_blame(), |node| results.of_node(node.as_str()))
+    {
         console.warn(&one_line(&error));
     }
     report.job = job.summary();

@@ -13,10 +13,13 @@ use super::PlaybookError;
 use super::duplicates::answering_twice;
 use super::intent::first_action;
 use crate::cli::job::OpenJob;
-use crate::cli::reach::Reach;
+use crate::cli::reach::{Purpose, Reach};
 use crate::cli::session::Session;
 use crate::cli::{CommandError, DiscoveryArgs, FilterArgs, discovery, job, region};
-use crate::cli::{answering::answering, progress::call_with_bar};
+use crate::cli::{
+    answering::{alive, answering},
+    progress::call_with_bar,
+};
 use crate::client::Client;
 use crate::discovery::Wanted;
 use crate::job::Job;
@@ -47,8 +50,8 @@ pub(super) struct Found {
     pub(super) shortfall: Shortfall,
     /// True if a later search may find further nodes.
     pub(super) has_gap: bool,
-    /// True if a named job waits, because fewer nodes are up than a set needs. There are no nodes then.
-    pub(super) has_too_few: bool,
+    /// True if an earlier run of the same job has asked nodes.
+    pub(super) continues_rollout: bool,
     /// The collectives of nodes that are not asked in the main collective.
     pub(super) collectives: BTreeMap<Name, String>,
     /// The nodes that a list or a source named, and that did not answer.
@@ -102,20 +105,29 @@ pub(super) async fn find_nodes(
     open: &mut OpenJob,
     session: &mut Session<'_>,
 ) -> Result<Found, PlaybookError> {
-    let mut found = Found::default();
+    let continues_rollout = open.job.is_repeated() && open.job.progress().asked().next().is_some();
+    let mut found = Found { continues_rollout, ..Found::default() };
     for (name, set) in used_sets(playbook) {
         let wrong = |detail: String| PlaybookError::Nodes { set: name.clone(), detail };
         let set = set.expand(values);
         let wanted =
             Wanted { action: first_action(playbook, name), ..wanted(&set, session.client)? };
-        let Members { collective, mut nodes, mut silent, duplicates, mut reach, is_unsearched } =
-            one_set(Sought { name, set: &set, wanted, job: &open.job }, context, session).await?;
+        let purpose = DiscoveryArgs::default().purpose(session.client, &wanted);
+        let sought = Sought { name, set: &set, wanted: wanted.clone(), job: &open.job };
+        let Members { collective, mut nodes, mut silent, mut duplicates, mut reach, is_unsearched } =
+            one_set(sought, context, session).await?;
         if let Some(allow) = reach.shortfall.regions_to_allow() {
             return Err(PlaybookError::Unreached { set: name.clone(), allow });
         }
+        if !is_unsearched
+            && job::add_retried(&open.job, &mut nodes, &mut reach, purpose, session).await?
+        {
+            // The search shows nothing about the machines that have these names.
+            duplicates = None;
+        }
         let own_region = region::name(context.own_region.as_deref(), session.client).await;
-        // A search that finds too few nodes must not fix those of the job.
-        if nodes.len() >= set.at_least {
+        // A first search that finds too few nodes must not fix those of the job.
+        if nodes.len() >= set.at_least || continues_rollout {
             job::add_search(&mut open.job, nodes.iter().chain(&silent), &mut reach, session)?;
         }
         found.has_gap |= reach.shortfall.has_gap();
@@ -132,15 +144,21 @@ pub(super) async fn find_nodes(
                 "ignored nodes that do not answer: {names}; check them and their names"
             ));
         }
-        if nodes.len() < set.at_least {
-            found.shortfall.missed.lines().iter().for_each(|line| session.console.say(line));
-            let detail = format!("found {} nodes, but at_least is {}", nodes.len(), set.at_least);
+        let mut count = nodes.len();
+        if continues_rollout && count < set.at_least {
+            count += count_changed(&open.job, &nodes, purpose, session.client).await?;
+        }
+        let has_work = nodes.iter().any(|node| !open.job.excludes(node));
+        if count < set.at_least && (has_work || !continues_rollout || !open.job.is_named()) {
+            let error = wrong(format!("found {count} nodes, but at_least is {}", set.at_least));
             // The playbook is not wrong if its nodes are only down, so the job waits for them.
-            if open.job.is_named() && (found.shortfall.lacks_nodes() || !silent.is_empty()) {
-                session.console.warn(&format!("{}; repeat this command later", wrong(detail)));
-                return Ok(Found { has_too_few: true, ..Found::default() });
+            let are_down = continues_rollout || found.shortfall.lacks_nodes() || !silent.is_empty();
+            if open.job.is_named() && are_down {
+                session.console.warn(&format!("{error}, so no step runs"));
+                return Ok(found);
             }
-            return Err(wrong(detail));
+            found.shortfall.missed.lines().iter().for_each(|line| session.console.say(line));
+            return Err(error);
         }
         nodes.sort();
         let left_out = job::leave_out(open, &mut nodes, &mut Vec::new())?;
@@ -176,6 +194,19 @@ pub(super) async fn find_nodes(
         }
     }
     Ok(found)
+}
+
+/// Returns the number of nodes that earlier runs have asked, and that are alive, but no longer found. They
+/// count for `at_least`, because a playbook often selects by what it changes.
+async fn count_changed(
+    job: &Job,
+    found: &[Identity],
+    purpose: Purpose<'_>,
+    client: &mut Client,
+) -> Result<usize, CommandError> {
+    let found: BTreeSet<_> = found.iter().collect();
+    let changed = job.progress().asked().filter(|node| !found.contains(node));
+    Ok(alive(&changed.cloned().collect::<Vec<_>>(), purpose, client).await?.len())
 }
 
 /// Returns the filter and the collective of a set.

@@ -6,7 +6,8 @@ use std::fmt::Write as _;
 use antiphon_errors::Exit;
 use antiphon_output::document::sorted;
 use antiphon_playbook::{
-    Group, Name, Rollout, Step, Steps, Values, Wave, Work, place, remaining_waves, waves,
+    Group, Name, Rollout, Step, Steps, Values, Wave, Work, check_regions_have_waves, place,
+    remaining_waves, waves,
 };
 use clap::Args;
 use schemars::JsonSchema;
@@ -14,7 +15,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::begin::{Prepared, find, own_region};
-use super::nodes::SearchContext;
+use super::nodes::{Found, SearchContext};
 use super::{FileArgs, PlaybookError, TasksFromArgs, finish, pairs, read, wrong};
 use crate::cli::session::Session;
 use crate::cli::{ConnectArgs, FormatArgs, Verdict, client, end};
@@ -161,7 +162,7 @@ impl PlanArgs {
         let prepared = Prepared::new(&self.file, &self.tasks, config, environment).await?;
         let mut client = client(&self.connect, console, environment).await?;
         let session = &mut Session::new(&mut client, console);
-        let mut open = finish::open(&prepared, Access::Read, session)?;
+        let mut open = finish::open(&prepared, Access::Read, session).await?;
         let context = SearchContext {
             folder: &prepared.folder,
             own_region: own_region(&self.connect, &prepared, environment)?,
@@ -171,7 +172,7 @@ impl PlanArgs {
         let begun = prepared.begun(&found, (&self.connect, &self.tasks), &client, environment);
         client.close().await;
         let missing = found.shortfall.missing();
-        let planned = outline(&prepared.playbook, &begun?.setup, &found.excluded)?;
+        let planned = outline(&prepared.playbook, &begun?.setup, &found)?;
         warn_of_missing_facts(&planned, console);
         if self.format.is_document() {
             let document = PlanDocument {
@@ -202,10 +203,16 @@ impl PlanArgs {
 pub(super) fn outline(
     playbook: &Playbook,
     setup: &Setup,
-    excluded: &BTreeSet<Name>,
+    Found { excluded, continues_rollout, .. }: &Found,
 ) -> Result<Vec<Planned>, PlaybookError> {
     let values = setup.values(playbook, Secrets::Masked);
-    let mut outline = Outline { setup, excluded, values, planned: Vec::new() };
+    let mut outline = Outline {
+        setup,
+        excluded,
+        continues_rollout: *continues_rollout,
+        values,
+        planned: Vec::new(),
+    };
     outline.steps(&playbook.steps, 0, &[])?;
     for (name, steps) in [
         ("on success", &playbook.on_success),
@@ -223,6 +230,7 @@ pub(super) fn outline(
 struct Outline<'a> {
     setup: &'a Setup,
     excluded: &'a BTreeSet<Name>,
+    continues_rollout: bool,
     values: Values,
     planned: Vec<Planned>,
 }
@@ -276,10 +284,17 @@ impl Outline<'_> {
         let fleet = &self.setup.fleet;
         let left: Vec<_> =
             nodes.iter().filter(|node| !self.excluded.contains(*node)).cloned().collect();
-        // A region or rack whose nodes are all excluded is not a mistake in the playbook.
-        let waves = waves(rollout, fleet, &left).or_else(|_| {
-            waves(rollout, fleet, nodes).map(|_| remaining_waves(rollout, fleet, &left))
-        });
+        let waves = if self.continues_rollout {
+            // The job's first run has checked the names of regions and racks. Their nodes may no longer
+            // match, because that run has changed them.
+            check_regions_have_waves(rollout, fleet, &left)
+                .map(|()| remaining_waves(rollout, fleet, &left))
+        } else {
+            // A region or rack whose nodes are all excluded is not a mistake in the playbook.
+            waves(rollout, fleet, &left).or_else(|_| {
+                waves(rollout, fleet, nodes).map(|_| remaining_waves(rollout, fleet, &left))
+            })
+        };
         let waves =
             waves.map_err(|detail| PlaybookError::Waves { step: step.name.clone(), detail })?;
         let planned = |wave: Wave| PlannedWave {

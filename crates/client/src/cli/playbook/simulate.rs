@@ -1,6 +1,6 @@
 //! `antiphon sim playbook`: runs a playbook on simulated nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -16,6 +16,7 @@ use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::nodes::Found;
 use super::plan::{NAMED, known_inputs, outline, waves_text};
 use super::screen::clock;
 use super::virtual_fleet::{Groups, VirtualRegion, check_region, virtual_fleet};
@@ -144,7 +145,7 @@ impl SimulatePlaybookArgs {
     ) -> Result<Verdict, PlaybookError> {
         let (_, playbook) = read(&self.file.file)?;
         let setup = self.setup(&playbook, regions, environment)?;
-        let planned = outline(&playbook, &setup, &BTreeSet::new())?;
+        let planned = outline(&playbook, &setup, &Found::default())?;
         let trouble = self.trouble(&playbook, regions)?;
         let trial = Trial::new(&playbook, setup.clone());
         let mut first = None;

@@ -1,6 +1,6 @@
 //! Turns the verdict on a search into what it means for a job.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fabric::Missing;
 use crate::job::{Coverage, Gap};
@@ -31,4 +31,14 @@ pub(super) fn of(judgement: &Judgement, shortfall: &Shortfall) -> Coverage {
     }
     gaps.extend(lost.iter().chain(away).map(|lost| (lost.region.clone(), Some(Gap::Unreached))));
     Coverage::Regions { gaps, local: judgement.local_regions(), is_guess }
+}
+
+/// Returns the regions that have got a broadcast.
+pub(super) fn reached(judgement: &Judgement) -> BTreeSet<String> {
+    let Missing { regions: lost, away, .. } = judgement.missing();
+    let mut reached = judgement.open_regions();
+    for missing in lost.iter().chain(&away) {
+        reached.remove(&missing.region);
+    }
+    reached
 }

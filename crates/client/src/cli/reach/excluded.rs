@@ -38,7 +38,7 @@ impl Reach {
                 session.client.region(node.as_str()).and_then(|region| excluded.get(region));
             let Some(region) = region else { return true };
             *counts.entry(region).or_default() += 1;
-            self.unmeant.insert(node.to_string());
+            self.unexported.insert(node.to_string());
             false
         });
         if counts.is_empty() {

@@ -57,7 +57,7 @@ pub(super) async fn take(
     let Ok((mut present, absent)) = pinged else { return Ok(Vec::new()) };
     found.reach.excluded = routes.as_ref().map(|routes| routes.excluded_regions());
     found.reach.leave_out_excluded(&mut present, purpose, session).await?;
-    found.nodes.retain(|node| !found.reach.unmeant.contains(node.as_str()));
+    found.nodes.retain(|node| !found.reach.unexported.contains(node.as_str()));
     if absent.is_empty() || !spares_absent {
         return Ok(Vec::new());
     }

@@ -1,5 +1,7 @@
 //! Plans and sends the request of `antiphon req`.
 
+use std::collections::BTreeSet;
+
 use antiphon_errors::Exit;
 use antiphon_wire::{Filter, Identity};
 use serde_json::{Map, Value};
@@ -15,7 +17,7 @@ use crate::client::Client;
 use crate::config::Config;
 use crate::ddl::{Action, AgentDdl, find};
 use crate::discovery::Wanted;
-use crate::job::{Access, Acting, State, Work};
+use crate::job::{Access, Acting, Inputs, Job, Reason, State, Work};
 use crate::limit::Limit;
 use crate::outcome::Run;
 use crate::reach::Audience;
@@ -72,18 +74,17 @@ impl ReqArgs {
         plan: &Plan,
         session: &mut Session<'_>,
     ) -> Result<Exit, CommandError> {
+        let stop_at = job::stop_at(&self.batch, session.client)?;
+        self.check_options(plan, stop_at.is_some(), session.client)?;
         if plan.is_for_any_node() {
-            if let Some(option) = job::given_option(session.client) {
-                let problem = format!("{} is a service, which any node may answer", self.agent);
-                return Err(CommandError::Option { option, problem });
-            }
             let mut found = Found::default();
             let verdict = self.send(plan, &mut found, &[], session).await?;
             return Ok(found.end(verdict, session.console));
         }
         let way = self.discovery.way_in(&plan.wanted, session)?;
-        let mut open =
-            job::open(self.work(plan, &way, session.client).await?, Access::Append, session)?;
+        let work = self.work(plan, &way, session.client).await?;
+        let mut open = job::open(work, Access::Append, session).await?;
+        open.job.set_stop_at(stop_at);
         let mut found = if open.job.is_idle() {
             Found::default()
         } else {
@@ -92,24 +93,11 @@ impl ReqArgs {
         let mut job = open.job;
         // The nodes of a region that is lost from here on have been asked, or are held back.
         let has_gap = found.reach.shortfall.has_gap();
-        job.add(&found.nodes)?;
-        let had_nodes = !found.nodes.is_empty();
-        let mut absent = Vec::new();
-        if self.reply_to.is_none() {
-            let purpose = self.discovery.purpose(session.client, &plan.wanted);
-            let request = absent::Request { purpose, batches: self.batch.batches(), job: &job };
-            absent = Box::pin(absent::take(&mut found, request, session)).await?;
-            job.settle(&found.reach.unmeant)?;
-            if session.client.stop.is_cancelled() {
-                return Err(CommandError::Interrupted);
-            }
-        }
-        // An export rule has left out all nodes of a list.
-        if had_nodes && found.nodes.is_empty() && absent.is_empty() && !job.has_history() {
-            job.discard();
-            return Err(found.fail(CommandError::NoNodes, session.console));
-        }
-        job.begin(&found.nodes, Acting::Action)?;
+        let absent = Box::pin(self.take_absent(plan, &mut found, &mut job, session)).await?;
+        // The limit of a named job comes last, so that no place goes to a listed node that is off.
+        let pick = self.batch.pick(session.client.config.limit_random);
+        found.nodes = job.choose(found.nodes, pick);
+        job::begin(&mut job, &found.nodes, Acting::Action, session.client).await?;
         if self.agent != HARMLESS_AGENT && !found.nodes.is_empty() {
             job::store(&mut job, session.client);
         }
@@ -125,16 +113,65 @@ impl ReqArgs {
         end::with_job(result, &found.reach.shortfall, job, run, session)
     }
 
-    async fn work(&self, plan: &Plan, way: &Way, client: &Client) -> Result<Work, CommandError> {
-        if self.reply_to.is_some() && job::given_option(client) == Some(job::JOB) {
+    /// Refuses the options that need to know which nodes have acted, if the command cannot know that.
+    fn check_options(
+        &self,
+        plan: &Plan,
+        has_stop_at: bool,
+        client: &Client,
+    ) -> Result<(), CommandError> {
+        let mut given =
+            job::given_option(client).into_iter().chain(has_stop_at.then_some(job::STOP_AT));
+        let (option, problem) = if plan.is_for_any_node() {
+            (given.next(), format!("{} is a service, which any node may answer", self.agent))
+        } else if self.reply_to.is_some() {
             let problem = "with --reply-to, the command cannot know which nodes have acted";
-            return Err(CommandError::Option { option: job::JOB, problem: problem.to_owned() });
-        }
+            (given.find(|option| *option != job::EXCEPT), problem.to_owned())
+        } else {
+            return Ok(());
+        };
+        option.map_or(Ok(()), |option| Err(CommandError::Option { option, problem }))
+    }
+
+    async fn work(&self, plan: &Plan, way: &Way, client: &Client) -> Result<Work, CommandError> {
+        let pairs = self.inputs.iter().filter_map(|pair| pair.split_once('='));
+        let given: BTreeSet<_> = pairs.map(|(name, _)| name.to_lowercase()).collect();
+        let mut compared = plan.data.clone();
+        compared.retain(|name, _| given.contains(name));
         Ok(Work {
             action: format!("req {} {}", self.agent, self.action),
             selection: job::selection_of_command(&plan.wanted, way, &self.batch, client).await?,
-            inputs: Value::Object(plan.data.clone()),
+            inputs: Inputs { compared: compared.into(), all: plan.data.clone().into() },
+            has_secrets: false,
         })
+    }
+
+    /// Adds the found nodes to the job. Removes the listed ones that cannot get the request, and returns
+    /// those among them that a later command may ask.
+    async fn take_absent(
+        &self,
+        plan: &Plan,
+        found: &mut Found,
+        job: &mut Job,
+        session: &mut Session<'_>,
+    ) -> Result<Vec<Identity>, CommandError> {
+        job.add(&found.nodes)?;
+        if self.reply_to.is_some() || found.nodes.is_empty() {
+            return Ok(Vec::new());
+        }
+        let purpose = self.discovery.purpose(session.client, &plan.wanted);
+        let request = absent::Request { purpose, batches: self.batch.batches(), job };
+        let absent = absent::take(found, request, session).await?;
+        job.settle(&found.reach.unexported, Reason::Unexported)?;
+        if session.client.stop.is_cancelled() {
+            return Err(CommandError::Interrupted);
+        }
+        // An export rule has left out all nodes of a list.
+        if found.nodes.is_empty() && absent.is_empty() && !job.has_history() {
+            job.discard();
+            return Err(found.fail(CommandError::NoNodes, session.console));
+        }
+        Ok(absent)
     }
 
     /// Prints the result of a command that has no node left to ask, for the program that reads it.
@@ -181,7 +218,9 @@ impl ReqArgs {
         if let Some(reply_to) = &self.reply_to {
             let id = send_only(session.client, &request, reply_to).await?;
             // This command expects no answers, so later ones must not report their absence.
-            nodes.iter().for_each(|node| session.client.job.set_result(node.as_str(), State::Done));
+            nodes
+                .iter()
+                .for_each(|node| session.client.job.set_result(node.as_str(), State::Done.into()));
             session.console.print(&format!("{id}\n"))?;
             // The replies go elsewhere, so only receipts show that the nodes were reached.
             if is_service {
@@ -236,8 +275,9 @@ impl ReqArgs {
                 .console
                 .say(&format!("Discovering nodes using the {method} method .... {count}"));
         }
-        job::select(open, &mut found, &mut Vec::new(), session)?;
-        if let Some(limit) = plan.limit {
+        let purpose = self.discovery.purpose(session.client, &plan.wanted);
+        job::select(open, &mut found, &mut Vec::new(), purpose, session).await?;
+        if let Some(limit) = plan.limit.filter(|_| !open.job.is_named()) {
             found.nodes =
                 limit.apply(found.nodes, self.batch.pick(session.client.config.limit_random));
         }

@@ -1,15 +1,15 @@
 //! `antiphon tasks run`: runs a task on nodes.
 
 mod input;
+mod late;
 
 use std::process::ExitCode;
 use std::time::Duration;
 
 use antiphon_errors::Exit;
-use antiphon_playbook::Mask;
 use antiphon_wire::Identity;
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::super::discovery::Found;
 use super::super::options::seconds;
@@ -25,7 +25,7 @@ use crate::config::Config;
 use crate::console::Console;
 use crate::discovery::Wanted;
 use crate::environment::Environment;
-use crate::job::{Access, Acting, Work};
+use crate::job::{Access, Acting, Inputs as JobInputs, Work};
 use crate::limit::Limit;
 use crate::outcome;
 use crate::tasks::{self, AGENT, Inputs, Noop, Outcome, Run, Task, TaskId, TaskName};
@@ -82,6 +82,8 @@ pub struct RunArgs {
 struct Plan {
     task: Task,
     inputs: Inputs,
+    /// The inputs that the user has given, without sensitive ones.
+    compared: Map<String, Value>,
     limit: Option<Limit>,
     /// The client's own region, if it is configured.
     region: Option<String>,
@@ -149,10 +151,12 @@ impl RunArgs {
             () = stop.cancelled() => return Err(CommandError::Interrupted),
         };
         let noop = if self.noop { Noop::Yes } else { Noop::No };
-        let inputs = task.inputs(input::read(&task, &self.inputs)?, noop)?;
+        let mut compared = input::read(&task, &self.inputs)?;
+        let inputs = task.inputs(compared.clone(), noop)?;
+        compared.retain(|name, value| !value.is_null() && !inputs.secret.contains(name));
         inputs.notes.iter().for_each(|note| console.warn(note));
         let region = self.connect.configured_region(config, environment)?;
-        Ok(Plan { task, inputs, limit: self.batch.limit()?, region })
+        Ok(Plan { task, inputs, compared, limit: self.batch.limit()?, region })
     }
 
     async fn on_nodes(&self, plan: &Plan, session: &mut Session<'_>) -> Result<Exit, CommandError> {
@@ -173,24 +177,34 @@ impl RunArgs {
             action: format!("task {}{}", task.name, if self.noop { " noop" } else { "" }),
             selection: job::selection_of_command(&wanted, &way, &self.batch, session.client)
                 .await?,
-            inputs: json!([inputs.values, run.run_as, run.environment]),
+            inputs: JobInputs {
+                compared: json!([plan.compared, run.run_as, run.environment]),
+                all: json!([inputs.values, run.run_as, run.environment]),
+            },
+            has_secrets: !inputs.secret.is_empty(),
         };
-        let mut open = job::open(work, Access::Append, session)?;
+        let stop_at = job::stop_at(&self.batch, session.client)?;
+        let mut open = job::open(work, Access::Append, session).await?;
+        Box::pin(late::add_results(&mut open.job, &run, session)).await?;
+        open.job.set_stop_at(stop_at);
         let mut chosen = Chosen { wanted: &wanted, found: Found::default(), absent: Vec::new() };
         let Chosen { found, absent, .. } = &mut chosen;
         if !open.job.is_idle() {
             let way = self.discovery.for_job(way, &open.job, session.client, &wanted).await?;
             (*found, *absent) = self.discovery.follow_to_answering(way, &wanted, session).await?;
-            job::select(&mut open, found, absent, session)?;
+            let purpose = self.discovery.purpose(session.client, &wanted);
+            job::select(&mut open, found, absent, purpose, session).await?;
         }
         let mut job = open.job;
-        if let Some(limit) = limit {
-            let pick = self.batch.pick(session.client.config.limit_random);
+        let pick = self.batch.pick(session.client.config.limit_random);
+        if let Some(limit) = limit.filter(|_| !job.is_named()) {
             found.nodes = limit.apply(std::mem::take(&mut found.nodes), pick);
         }
         found.nodes.sort();
+        found.nodes = job.choose(std::mem::take(&mut found.nodes), pick);
         let has_gap = found.reach.shortfall.has_gap() || !absent.is_empty();
-        job.begin(&found.nodes, Acting::Task(run.id.request_id().clone()))?;
+        let acting = Acting::Task(run.id.request_id().clone());
+        job::begin(&mut job, &found.nodes, acting, session.client).await?;
         if !found.nodes.is_empty() {
             job::store(&mut job, session.client);
         }
@@ -259,8 +273,7 @@ impl RunArgs {
 
 /// Masks the inputs that the task marks as sensitive, because nodes may repeat them.
 fn mask(outcomes: &mut [Outcome], inputs: &Inputs) {
-    let secrets = inputs.values.iter().filter(|(name, _)| inputs.secret.contains(*name));
-    let mask = Mask::of(secrets.map(|(_, value)| value));
+    let mask = tasks::secrets(inputs);
     if mask.is_empty() {
         return;
     }

@@ -16,14 +16,15 @@ struct Home {
 fn work(action: &str, input: usize) -> Work {
     let fabric = FabricMarks { ca: ["ca".to_owned()].into(), brokers: ["b1".to_owned()].into() };
     let selection = Selection { fabric, ..Selection::default() };
-    Work { action: action.to_owned(), selection, inputs: json!(input) }
+    let inputs = Inputs { compared: json!(input), all: json!(input) };
+    Work { action: action.to_owned(), selection, inputs, has_secrets: false }
 }
 
 /// Gives a job these nodes, which then are missed.
 fn add(job: &mut Job, nodes: &[Identity]) {
     let nodes = nodes.iter().map(|node| (node, None)).collect();
     let missed = &crate::Missed::default();
-    job.add_search(&Search { nodes, missed, coverage: &Coverage::Whole }).unwrap();
+    job.add_search(&Search::plain(nodes, missed, &Coverage::Whole)).unwrap();
 }
 
 impl Home {
@@ -145,7 +146,7 @@ mod slow {
         job.begin(&nodes, Acting::Action).unwrap();
         for batch in nodes.chunks(1000) {
             job.on_send(&id, batch, Duration::ZERO).unwrap();
-            batch.iter().for_each(|node| job.on_reply(&id, node.as_str(), State::Done));
+            batch.iter().for_each(|node| job.on_reply(&id, node.as_str(), State::Done.into()));
             job.save().unwrap();
         }
         job.close().unwrap();

@@ -1,7 +1,22 @@
 use std::collections::BTreeSet;
 
+use super::search::LISTED_MAX;
 use super::*;
-use crate::missed::MissedInRegion;
+use crate::job::record::Label;
+use crate::job::{Coverage, Gap, Reason};
+use crate::missed::{Missed, MissedInRegion};
+
+impl<'a> Search<'a> {
+    /// Returns a search without conditions, which does not report the regions that it has reached.
+    pub(in crate::job) fn plain(
+        nodes: Vec<(&'a Identity, Option<&'a str>)>,
+        missed: &'a Missed,
+        coverage: &'a Coverage,
+    ) -> Self {
+        static NONE: BTreeSet<String> = BTreeSet::new();
+        Self { nodes, missed, has_conditions: false, coverage, reached: &NONE }
+    }
+}
 
 /// Returns a broadcast from `eu`. A region has the number of its unnamed nodes, or is not reached.
 fn broadcast(regions: &[(&str, Option<u64>)]) -> Coverage {
@@ -25,7 +40,8 @@ fn miss(progress: &mut Progress, names: impl IntoIterator<Item = impl ToString>)
     let silent = names.into_iter().map(|name| name.to_string()).collect();
     let nodes = [("us".to_owned(), MissedInRegion { silent, ..MissedInRegion::default() })].into();
     let missed = &Missed { nodes, ..Missed::default() };
-    let search = Search { nodes: Vec::new(), missed, coverage: &broadcast(&[("us", Some(0))]) };
+    let coverage = broadcast(&[("us", Some(0))]);
+    let search = Search::plain(Vec::new(), missed, &coverage);
     progress.after_search(&search).iter().for_each(|record| progress.apply(record));
 }
 
@@ -38,7 +54,7 @@ fn set(progress: &mut Progress, nodes: &[&str], state: State) {
 fn run(progress: &mut Progress, coverage: &Coverage, found: &[&str]) -> Vec<String> {
     let found: Vec<Identity> = found.iter().map(|node| node.parse().unwrap()).collect();
     let nodes = found.iter().map(|node| (node, node.as_str().split('.').nth(1))).collect();
-    for record in progress.after_search(&Search { nodes, missed: &Missed::default(), coverage }) {
+    for record in progress.after_search(&Search::plain(nodes, &Missed::default(), coverage)) {
         progress.apply(&record);
     }
     let asked = found.iter().filter(|node| progress.state(node) == Some(State::Missed));
@@ -79,10 +95,8 @@ fn only_the_first_complete_search_adds_missed_nodes() {
     miss(&mut job, ["later"]);
     assert_eq!(job.counts(), NodeCounts { done: 1, missed: 2, ..NodeCounts::default() });
 
-    let unmeant = ["done", "db"].map(str::to_owned).into();
-    job.without(&unmeant).iter().for_each(|record| job.apply(record));
-
-    assert_eq!(job.counts(), NodeCounts { done: 1, missed: 1, ..NodeCounts::default() });
+    let unmatched = ["done", "db"].map(str::to_owned).into();
+    assert_eq!(job.leaving(&unmatched, Reason::Unmatched), ["db".parse::<Identity>().unwrap()]);
 }
 
 #[test]
@@ -107,7 +121,7 @@ fn search_without_evidence_fixes_no_region() {
         is_guess: true,
     };
     assert!(run(&mut job, &Coverage::Unknown, &["a", "new"]).is_empty());
-    for coverage in [broadcast(&[("eu", Some(0))]), broadcast(&[("us", None)]), by_routes] {
+    for coverage in [broadcast(&[("us", None), ("ap", None)]), by_routes] {
         run(&mut job, &coverage, &["a"]);
     }
 
@@ -128,8 +142,8 @@ fn search_that_changes_nothing_stores_nothing() {
     let coverage = broadcast(&[("us", Some(2)), ("ap", None)]);
     run(&mut job, &coverage, &["a"]);
     let node = "a".parse().unwrap();
-    let again =
-        Search { nodes: vec![(&node, None)], missed: &Missed::default(), coverage: &coverage };
+    let missed = Missed::default();
+    let again = Search::plain(vec![(&node, None)], &missed, &coverage);
     assert_eq!(job.after_search(&again), []);
 }
 
@@ -138,11 +152,12 @@ fn standing_follows_the_worst_node_and_the_open_regions() {
     use Standing::{Finished, Troubled, Waiting};
     for (state, ap, expected) in [
         (State::Done, Some(0), Finished),
-        (State::LeftOut, Some(0), Finished),
+        (State::LeftOut(Reason::Listed), Some(0), Finished),
         (State::Missed, Some(0), Waiting),
         (State::Done, Some(1), Waiting),
         (State::Done, None, Waiting),
         (State::Failed, Some(0), Troubled),
+        (State::Passed, Some(0), Troubled),
         (State::Silent, Some(0), Troubled),
         (State::Running, Some(0), Troubled),
     ] {
@@ -155,13 +170,30 @@ fn standing_follows_the_worst_node_and_the_open_regions() {
 }
 
 #[test]
-fn records_restore_the_state_also_after_shrinking() {
+fn records_restore_the_state() {
     let mut job = Progress::default();
     run(&mut job, &broadcast(&[("us", Some(2)), ("ap", None)]), &["a"]);
-    set(&mut job, &["b"], State::Failed);
-    job.apply(&Record::RunBegun("update-1".to_owned()));
-    job.apply(&Record::RequestsExpireMs(5));
-    let mut shrunk = job.clone();
+    set(&mut job, &["b", "retried"], State::Failed);
+    set(&mut job, &["dismissed", "mute"], State::Silent);
+    set(&mut job, &["dismissed"], State::LeftOut(Reason::Dismissed));
+    let names = |node: &str| Names(vec![node.parse().unwrap()]);
+    let label = |text: &str, node| Label { text: text.to_owned(), nodes: names(node) };
+    for record in [
+        Record::Retried(names("retried")),
+        Record::Message(label("disk full", "b")),
+        Record::Located(label("us", "b")),
+        Record::Task(label("id", "mute")),
+        Record::Covered(["us".to_owned()].into()),
+        Record::RegionDismissed("sa".to_owned()),
+        Record::Blind,
+        Record::Held(Hold { run: "update-0".to_owned(), failed: ["b".parse().unwrap()].into() }),
+        Record::RunBegun("update-1".to_owned()),
+        Record::RequestsExpireMs(5),
+    ] {
+        job.apply(&record);
+    }
+    let mut shrunk = Progress::default();
+    run(&mut shrunk, &Coverage::Whole, &["a"]);
     shrunk.shrink();
 
     for original in [&job, &shrunk] {
@@ -169,5 +201,18 @@ fn records_restore_the_state_also_after_shrinking() {
         original.records().iter().for_each(|record| restored.apply(record));
         assert_eq!(restored, *original);
     }
-    assert_eq!((shrunk.len(), shrunk.counts()), (0, job.counts()));
+    assert_eq!((shrunk.len(), shrunk.counts().done), (0, 1));
+}
+
+#[test]
+fn reservation_of_a_playbook_neither_counts_as_asking_nor_hides_a_retry() {
+    let mut job = Progress::default();
+    set(&mut job, &["retried"], State::Failed);
+    // That is how 0.6.0 has stored a retry.
+    set(&mut job, &["retried", "new"], State::Missed);
+
+    set(&mut job, &["retried", "new"], State::Silent);
+    set(&mut job, &["retried", "new"], State::Missed);
+
+    assert_eq!(job.retried().map(Identity::as_str).collect::<Vec<_>>(), ["retried"]);
 }

@@ -20,11 +20,11 @@ async fn same_line_exits_with_zero_only_when_all_have_acted() {
     let allowed = site.run(&format!("{line} --allow-missing-regions us"), &[]).await;
     assert_ends(&allowed, 1, "Continuing job freeze, which alice as root began at 20");
     us.set(Us::Away);
-    assert_ends(&site.run(&line, &[]).await, 1, "1 done; left: us not reached");
+    assert_ends(&site.run(&line, &[]).await, 1, "1 done in eu; left: us not reached");
 
     site.start(&[("b.far.us", good), ("built-later", good)]).await;
     us.set(Us::Disconnected(1));
-    assert_ends(&site.run(&line, &[]).await, 1, "2 done; left: 1 unnamed node in us");
+    assert_ends(&site.run(&line, &[]).await, 1, "2 done in eu, us; left: 1 unnamed node in us");
     site.start(&[("c.far.us", good)]).await;
     us.set(Us::Disconnected(0));
     assert_ends(&site.run(&line, &[]).await, 0, "Job freeze was finished at 20");
@@ -64,7 +64,6 @@ async fn other_work_is_refused_with_the_difference() {
         (&format!("{FREEZE} -F role=web -C nginx"), "not -C nginx -F role=web"),
         (&format!("{FREEZE} -F role=web -T eu"), "not -F role=web in eu"),
         (&format!("{FREEZE} -F role=web --nodes {list}"), "a list of 1 node"),
-        ("req puppet disable --job other --limit 1", "--limit"),
         ("req puppet disable --job other --reply-to x", "--reply-to"),
         ("req puppet disable --job freeze.job", "its job is called freeze"),
         ("req puppet disable --job ../other", "is not the name of a job"),
@@ -92,25 +91,6 @@ async fn filter_without_nodes_finishes_no_job() {
         assert_refused(&site.run(&format!("{FREEZE} -C typo"), &[]).await, 3, "did not discover");
     }
     assert_eq!(site.jobs("-j").await.json()["jobs"], json!([]));
-}
-
-#[tokio::test(start_paused = true)]
-async fn expired_job_asks_no_node_and_keeps_its_name() {
-    let (site, us) = Site::with_us(Us::Lost, &[("first-node", good)]).await;
-    let first = site.run(&format!("{FREEZE} -j --expires 0s"), &[]).await;
-    let file = first.json()["job"]["file"].as_str().unwrap().to_owned();
-    site.start(&[("b.far.us", good)]).await;
-    us.set(Us::Disconnected(0));
-
-    for _ in 0..2 {
-        assert_refused(&site.run("req puppet disable", &[&file]).await, 64, "expired");
-        assert_refused(&site.run(FREEZE, &[]).await, 64, "job freeze expired at 20");
-    }
-
-    assert_eq!(site.acted(), ["first-node"]);
-    assert!(!fs::read_to_string(&file).unwrap().contains("first-node"));
-    let listed = &site.jobs("-j").await.json()["jobs"][0];
-    assert_eq!((&listed["expired"], &listed["counts"]["done"]), (&json!(true), &json!(1)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -190,16 +170,16 @@ async fn task_is_done_only_where_it_has_succeeded() {
     };
 
     let (first, ()) = tokio::join!(site.run(&line, &[]), lose_us);
-    assert_ends(&first, 2, "1 done; left: 1 failed, 1 running, 1 missed");
+    assert_ends(&first, 2, "1 done in eu, us; left: 1 failed, 1 running, 1 missed");
 
     us.set(Us::Disconnected(0));
-    assert_ends(&site.run(&line, &[]).await, 2, "2 done; left: 1 failed, 1 running\n");
+    assert_ends(&site.run(&line, &[]).await, 2, "2 done in eu, us; left: 1 failed, 1 running\n");
 }
 
 #[tokio::test(start_paused = true)]
 async fn failed_download_is_a_problem_but_the_node_stays_askable() {
     let (site, _) = Site::with_us(Us::Disconnected(0), &[("a", task), ("b", failing)]).await;
-    assert_ends(&site.run(&task_line(&site), &[]).await, 2, "1 done; left: 1 missed");
+    assert_ends(&site.run(&task_line(&site), &[]).await, 2, "1 done in eu, us; left: 1 missed");
 }
 
 /// Returns the command that runs a task as a job.

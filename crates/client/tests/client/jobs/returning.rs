@@ -12,12 +12,24 @@ async fn first_search_fixes_found_and_missed_nodes() {
     let (site, _) = Site::listed(&["a", "b.far.us"]).await;
     site.lists.set(&["down.far.us", "plain.far.us"], Disconnected);
     site.lists.set(&["crashed"], Silent);
-    assert_ends(&site.run(FREEZE, &[]).await, 1, "2 done; left: 3 missed\n");
+    assert_ends(
+        &site.run(FREEZE, &[]).await,
+        1,
+        "2 done in eu, us; left: 3 missed that may not match\n",
+    );
 
     site.connect(&["built", "built.far.us", "crashed"]).await;
-    assert_ends(&site.run(FREEZE, &[]).await, 1, "3 done; left: 2 missed\n");
+    assert_ends(
+        &site.run(FREEZE, &[]).await,
+        1,
+        "3 done in eu, us; left: 2 missed that may not match\n",
+    );
     site.connect(&["plain.far.us"]).await;
-    assert_ends(&site.run(FREEZE, &[]).await, 1, "3 done; left: 1 missed\n");
+    assert_ends(
+        &site.run(FREEZE, &[]).await,
+        1,
+        "3 done in eu, us; left: 1 missed that may not match\n",
+    );
     site.lists.forget("down.far.us");
     assert_ends(&site.run(FREEZE, &[]).await, 1, "not been asked yet: down.far.us\n");
     site.connect(&["down.far.us"]).await;
@@ -40,7 +52,7 @@ async fn waiting_job_sends_nothing_to_other_nodes() {
     assert!(site.log.lock().unwrap().is_empty());
 
     site.connect(&["down"]).await;
-    assert_ends(&site.run(FREEZE, &[]).await, 2, "2 done; left: us not reached\n");
+    assert_ends(&site.run(FREEZE, &[]).await, 2, "2 done in eu; left: us not reached\n");
     assert!(
         site.log.lock().unwrap().iter().all(|(_, request)| request.filter.identity == ["down"])
     );
@@ -91,7 +103,11 @@ async fn strict_job_stays_open_until_a_region_has_a_list() {
 async fn filter_that_no_returning_node_matches_finishes_no_job() {
     let (site, _) = Site::listed(&["plain1", "plain.far.us"]).await;
     site.lists.set(&["plain2"], Disconnected);
-    assert_ends(&site.run(FREEZE, &[]).await, 1, "0 done; left: 1 missed");
+    assert_ends(
+        &site.run(FREEZE, &[]).await,
+        1,
+        "0 done in eu, us; left: 1 missed that may not match",
+    );
     site.connect(&["plain2"]).await;
 
     assert_refused(&site.run(FREEZE, &[]).await, 3, "did not discover");
@@ -146,7 +162,11 @@ async fn exceptions_finish_no_job_whose_filter_matches_no_node() {
     let (site, _) = Site::listed(&["plain1", "plain.far.us"]).await;
     let spared = site.write("spared", "plain1\n");
     site.lists.set(&["plain2"], Disconnected);
-    assert_ends(&site.run(FREEZE, &[&spared]).await, 1, "0 done; left: 1 missed");
+    assert_ends(
+        &site.run(FREEZE, &[&spared]).await,
+        1,
+        "0 done in eu, us; left: 1 missed that may not match",
+    );
     site.connect(&["plain2"]).await;
 
     assert_refused(&site.run(FREEZE, &[&spared]).await, 3, "did not discover");

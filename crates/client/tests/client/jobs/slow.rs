@@ -1,5 +1,6 @@
 //! Two commands at once with one `--job`, which are killed at random points while nodes return.
 
+mod decisions;
 mod table;
 
 use std::future::poll_fn;
@@ -23,21 +24,23 @@ const FAR: [&str; 3] = ["c.far.us", "d.far.us", "e.far.us"];
 #[derive(Clone, Copy)]
 enum Kill {
     /// It has been woken so many times. That point varies between runs, because `select!` is not seeded.
-    AfterWakes(u32),
+    AfterWakes(usize),
     /// A node has acted, and the command has not read its reply.
     BeforeReply,
+    Never,
 }
 
 /// Runs the command after a delay. Returns its exit code, unless it is killed.
-async fn run_or_kill(site: &Site, delay: Duration, kill: Kill) -> Option<u8> {
+async fn run_or_kill(site: &Site, line: &str, delay: Duration, kill: Kill) -> Option<u8> {
     sleep(delay).await;
     let acted = site.acted();
     let mut wakes = 0;
-    let mut command = Box::pin(site.run(LINE, &[]));
+    let mut command = Box::pin(site.run(line, &[]));
     poll_fn(|context| {
         let is_due = match kill {
             Kill::AfterWakes(limit) => wakes == limit,
             Kill::BeforeReply => site.acted() != acted,
+            Kill::Never => false,
         };
         if is_due {
             return Poll::Ready(None);
@@ -68,7 +71,7 @@ async fn run_world(seed: u64) -> bool {
         }
         let [first, second] = [(); 2].map(|()| {
             let delay = Duration::from_secs(u64::from(random.next_u32() % 3));
-            run_or_kill(&site, delay, Kill::AfterWakes(random.next_u32() % 60))
+            run_or_kill(&site, LINE, delay, Kill::AfterWakes(random.next_u32() as usize % 60))
         });
         let codes = <[_; 2]>::from(tokio::join!(first, second));
         // The last message of a killed command may be on its way.
@@ -101,7 +104,7 @@ async fn kill_before_a_reply_leaves_the_job_unfinished_and_repeats_no_action() {
     for kills in 1..=nodes.len() {
         let (site, _) = Site::listed(&nodes).await;
         for _ in 0..kills {
-            assert_eq!(run_or_kill(&site, Duration::ZERO, Kill::BeforeReply).await, None);
+            assert_eq!(run_or_kill(&site, LINE, Duration::ZERO, Kill::BeforeReply).await, None);
         }
         assert_eq!(site.acted().len(), kills);
 

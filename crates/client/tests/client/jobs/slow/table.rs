@@ -22,7 +22,8 @@ const STEP: &str = "{name: disable, on: fleet, action: puppet.disable}";
 
 /// The parts of messages that differ between runs.
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r"20\d\d-[\d:T-]+Z|\b[0-9a-f]{32}\b|\S*/\S+\.job|, \S+ ago").unwrap()
+    Regex::new(r"20\d\d-[\d:T-]+Z|\b[0-9a-f]{32}\b|\S*/\S+\.job|, \S+ ago|roll-[0-9a-f]{6}")
+        .unwrap()
 });
 
 /// The part of the fleet that a command cannot serve.

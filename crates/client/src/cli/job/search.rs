@@ -1,0 +1,128 @@
+//! Adds the result of a command's discovery to its job.
+
+use std::collections::BTreeSet;
+
+use antiphon_wire::Identity;
+
+use super::{OpenJob, leave_out};
+use crate::cli::CommandError;
+use crate::cli::answering::alive;
+use crate::cli::discovery::Found;
+use crate::cli::reach::{Purpose, Reach};
+use crate::cli::session::Session;
+use crate::job::{Coverage, Job, Reason, Search, State};
+use crate::shortfall::Shortfall;
+use crate::text::some_nodes;
+
+/// The maximum number of nodes to name in a line.
+const NAMED: usize = 100;
+
+/// Adds the result of a discovery to the job, and removes the nodes that must not be asked. `absent`
+/// contains nodes that were named, and do not answer.
+pub(in crate::cli) async fn select(
+    open: &mut OpenJob,
+    found: &mut Found,
+    absent: &mut Vec<Identity>,
+    purpose: Purpose<'_>,
+    session: &mut Session<'_>,
+) -> Result<(), CommandError> {
+    let job = &mut open.job;
+    add_retried(job, &mut found.nodes, &mut found.reach, purpose, session).await?;
+    add_search(job, found.nodes.iter().chain(&*absent), &mut found.reach, session)?;
+    if found.nodes.is_empty()
+        && absent.is_empty()
+        && (!job.is_named() || discard_if_void(job, &found.reach.shortfall))
+    {
+        return Err(found.fail(CommandError::NoNodes, session.console));
+    }
+    leave_out(open, &mut found.nodes, absent)?.report(session);
+    Ok(())
+}
+
+/// Adds the retried nodes that are alive, although the discovery has not found them. Their failed attempt
+/// may have changed the fact by which they were selected. Returns true if there are any.
+pub(in crate::cli) async fn add_retried(
+    job: &Job,
+    nodes: &mut Vec<Identity>,
+    reach: &mut Reach,
+    purpose: Purpose<'_>,
+    session: &mut Session<'_>,
+) -> Result<bool, CommandError> {
+    if !job.is_repeated() {
+        return Ok(false);
+    }
+    let found: BTreeSet<_> = nodes.iter().collect();
+    let others = job.progress().retried().filter(|node| !found.contains(node));
+    let others: Vec<_> =
+        others.filter(|it| !reach.unexported.contains(it.as_str())).cloned().collect();
+    let mut retried = alive(&others, purpose, session.client).await?;
+    reach.leave_out_excluded(&mut retried, purpose, session).await?;
+    if session.client.stop.is_cancelled() {
+        return Err(CommandError::Interrupted);
+    }
+    let has_any = !retried.is_empty();
+    nodes.append(&mut retried);
+    Ok(has_any)
+}
+
+/// Adds the result of a discovery to the job, and names the nodes that leave it.
+pub(in crate::cli) fn add_search<'a>(
+    job: &mut Job,
+    nodes: impl Iterator<Item = &'a Identity>,
+    reach: &mut Reach,
+    session: &mut Session<'_>,
+) -> Result<(), CommandError> {
+    report_lack_of_lists(job, reach, session);
+    job.add_search(&Search {
+        nodes: nodes.map(|node| (node, session.client.region(node.as_str()))).collect(),
+        missed: &reach.shortfall.missed,
+        has_conditions: reach.has_conditions,
+        coverage: &reach.coverage,
+        reached: &reach.reached,
+    })?;
+    job.settle(&reach.unexported, Reason::Unexported)?;
+    let unmatched = job.settle(&reach.unmatched, Reason::Unmatched)?;
+    if !unmatched.is_empty() {
+        session.console.say(&format!(
+            "These nodes do not match, and leave the job; check those that were rebuilt, and may lack their facts: {}",
+            some_nodes(unmatched.iter().map(Identity::as_str), NAMED)
+        ));
+    }
+    job.narrow(&mut reach.shortfall.missed);
+    Ok(())
+}
+
+/// Tells the user of a named job if a region that is still open cannot show all its nodes.
+fn report_lack_of_lists(job: &Job, reach: &Reach, session: &mut Session<'_>) {
+    let scope = &job.progress().scope;
+    if !job.is_named() || scope.is_empty() {
+        return;
+    }
+    let Some(cause) = reach.shortfall.lack_of_lists(|region| scope.contains(region)) else {
+        return;
+    };
+    if reach.shortfall.is_strict {
+        session.console.warn(&format!(
+            "{cause}, so the job stays open; to finish it without one, omit --strict"
+        ));
+    } else if reach.coverage != Coverage::Unknown {
+        session.note(&format!("{cause}, so the job may finish without nodes that are down"));
+    }
+}
+
+/// Removes a named job that would be finished although no node has matched. Returns true if it did.
+/// A mistake in the filter must neither pass for a finished job, nor take its name.
+fn discard_if_void(job: &mut Job, shortfall: &Shortfall) -> bool {
+    let progress = job.progress();
+    // The entries of the user's lists are in the job even if no search has found them.
+    let never_found = progress.unchecked.len() + progress.count(State::has_dropped_out);
+    let has_asked_none = !job.has_history() || progress.len() == never_found;
+    // With --strict, a region without a list stays open, but no node is known there to wait for.
+    let lacks_only_lists =
+        progress.len() == never_found && !shortfall.has_gap() && progress.scope.lacks_only_lists();
+    let is_void = job.is_named() && has_asked_none && (progress.is_finished() || lacks_only_lists);
+    if is_void {
+        job.discard();
+    }
+    is_void
+}

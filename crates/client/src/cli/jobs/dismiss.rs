@@ -1,0 +1,122 @@
+//! `antiphon jobs dismiss`: lets a job finish without some nodes, or without a region.
+
+use antiphon_output::human;
+use antiphon_wire::Identity;
+use clap::{ArgGroup, Args};
+
+use super::{JobArgs, end_interrupted_runs, named_nodes, report_hold, some_names};
+use crate::cli::CommandError;
+use crate::console::Console;
+use crate::environment::Environment;
+use crate::job::{Folder, Job, JobName, Scope, State};
+
+/// Options of `antiphon jobs dismiss`.
+#[derive(Clone, Debug, Default, Args)]
+#[command(group = ArgGroup::new("what").required(true))]
+#[command(override_usage = "antiphon jobs dismiss [OPTIONS] <NAME> [NODE]...")]
+#[non_exhaustive]
+pub struct DismissArgs {
+    /// The job, and the output options.
+    #[command(flatten)]
+    pub job: JobArgs,
+    /// The nodes to go on without
+    #[arg(value_name = "NODE", group = "what")]
+    pub nodes: Vec<String>,
+    /// All nodes that have failed
+    #[arg(long, group = "what")]
+    pub failed: bool,
+    /// All nodes that have passed the steps that they got from a playbook that ended early
+    #[arg(long, group = "what")]
+    pub passed: bool,
+    /// All nodes that were asked and have not answered
+    #[arg(long, group = "what")]
+    pub silent: bool,
+    /// All nodes whose task has no known result
+    #[arg(long, group = "what")]
+    pub running: bool,
+    /// All nodes that have not been asked yet
+    #[arg(long, group = "what")]
+    pub missed: bool,
+    /// Those of the missed nodes that were absent during a search with a filter
+    #[arg(long, group = "what")]
+    pub may_not_match: bool,
+    /// This region: the search in it, and all its nodes that are not done
+    #[arg(long, value_name = "REGION", group = "what")]
+    pub region: Option<String>,
+}
+
+impl DismissArgs {
+    pub(super) fn dismiss(
+        &self,
+        folder: &Folder,
+        console: &mut Console,
+        environment: &Environment,
+    ) -> Result<(), CommandError> {
+        let name: JobName = self.job.name.parse()?;
+        let mut job = Job::load_by_name(folder, &name)?;
+        let nodes = self.chosen(&job)?;
+        if nodes.iter().any(|node| job.progress().state(node) == Some(State::Silent)) {
+            end_interrupted_runs(&mut job, "jobs dismiss", environment)?;
+        }
+        let was_held = job.progress().hold.is_some();
+        job.dismiss(nodes.clone())?;
+        if let Some(region) = &self.region {
+            job.dismiss_region(region)?;
+            console.say(&format!("Dismissed region {region} from job {name}"));
+        }
+        job.close()?;
+        if !nodes.is_empty() {
+            let count = human::count(nodes.len() as u64, "node");
+            console.say(&format!("Dismissed {count} from job {name}: {}", some_names(&nodes)));
+        } else if self.region.is_none() {
+            console.say(&format!("Job {name} has no such node to dismiss"));
+        }
+        report_hold(&job, was_held, console);
+        if let Some(summary) = job.summary() {
+            console.say(&format!("Job {name} has {}; left: {}", summary.done(), summary.left()));
+        }
+        if self.job.format.is_document() {
+            self.job.show(folder, console)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the chosen nodes that keep the job open.
+    fn chosen(&self, job: &Job) -> Result<Vec<Identity>, CommandError> {
+        if let Some(region) = &self.region {
+            return nodes_of_region(region, job);
+        }
+        let is_chosen = |state| match state {
+            State::Failed => self.failed,
+            State::Passed => self.passed,
+            State::Silent => self.silent,
+            State::Running => self.running,
+            State::Missed => self.missed,
+            State::Absent => self.missed || self.may_not_match,
+            State::Done | State::LeftOut(_) => false,
+        };
+        let mut nodes = named_nodes(&self.nodes, job, |_| None)?;
+        nodes.retain(|node| job.progress().state(node).is_some_and(State::is_open));
+        nodes.extend(job.progress().in_states(is_chosen).cloned());
+        Ok(nodes)
+    }
+}
+
+/// Returns the open nodes of a region. Fails if the job does not wait for that region.
+fn nodes_of_region(region: &str, job: &Job) -> Result<Vec<Identity>, CommandError> {
+    let nodes = job.open_nodes_in(region);
+    let progress = job.progress();
+    let problem = if progress.scope == Scope::Everywhere {
+        "no search has shown yet which regions the job has; run it once while a gateway answers"
+            .to_owned()
+    } else if progress.scope.contains(region)
+        || !nodes.is_empty()
+        || progress.dismissed_regions.contains(region)
+    {
+        return Ok(nodes);
+    } else {
+        let left = job.summary().map(|summary| summary.left()).unwrap_or_default();
+        format!("the job waits for nothing in {region:?}; left: {left}")
+    };
+    Err(CommandError::Option { option: "--region", problem })
+}

@@ -1,0 +1,66 @@
+//! Asks nodes for the results of tasks that earlier runs of a job have started.
+
+use antiphon_wire::Identity;
+
+use crate::cli::CommandError;
+use crate::cli::session::Session;
+use crate::job::{Job, NodeResult, State};
+use crate::tasks::{self, Event, Outcome, Run, TaskId};
+
+/// Adds the results of the job's running and silent nodes, as far as these have one by now.
+pub(super) async fn add_results(
+    job: &mut Job,
+    run: &Run<'_>,
+    session: &mut Session<'_>,
+) -> Result<(), CommandError> {
+    for (id, nodes) in open_tasks(job) {
+        let mut trouble = |event: Event<'_>| {
+            if let Event::Trouble(trouble) = event {
+                session.console.warn(trouble);
+            }
+        };
+        let outcomes =
+            tasks::look(session.client, &id, run.collective, &nodes, &mut trouble).await?;
+        for outcome in outcomes {
+            let has_started = job.progress().state(&outcome.node) == Some(State::Running);
+            if let Some(result) = result_of(&outcome, has_started, &id, run) {
+                job.set_late_result(outcome.node, result);
+            }
+        }
+        job.save()?;
+    }
+    Ok(())
+}
+
+/// Returns the tasks without a known result, with their nodes.
+fn open_tasks(job: &Job) -> Vec<(TaskId, Vec<Identity>)> {
+    let progress = job.progress();
+    let nodes = progress.in_states(|state| matches!(state, State::Running | State::Silent));
+    let groups = progress.tasks.group(nodes).into_iter();
+    groups
+        .filter_map(|(id, nodes)| Some((id?.parse().ok()?, nodes.into_iter().cloned().collect())))
+        .collect()
+}
+
+fn result_of(
+    outcome: &Outcome,
+    has_started: bool,
+    id: &TaskId,
+    run: &Run<'_>,
+) -> Option<NodeResult> {
+    let message = match outcome.state {
+        tasks::State::Succeeded => return Some(State::Done.into()),
+        tasks::State::Running => return Some(State::Running.into()),
+        tasks::State::Silent => return None,
+        // The start may still be on its way to a node that has never confirmed it.
+        tasks::State::NotRun if !has_started => return None,
+        tasks::State::Failed | tasks::State::NotRun if run.inputs.secret.is_empty() => {
+            outcome.reason.clone()
+        }
+        // The earlier run may have had other secrets, which this one cannot mask.
+        tasks::State::Failed | tasks::State::NotRun => {
+            format!("the task has failed; see antiphon tasks status {id}")
+        }
+    };
+    Some(NodeResult { state: State::Failed, message })
+}

@@ -1,0 +1,44 @@
+//! A text for some of a job's nodes, such as their region or the message of their failure.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use antiphon_wire::Identity;
+
+use super::record::Label;
+
+/// The texts by node. The nodes of one record share their text. Limit: the nodes of the job.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Labels(BTreeMap<Identity, Arc<str>>);
+
+impl Labels {
+    pub(crate) fn of(&self, node: &Identity) -> Option<&str> {
+        self.0.get(node).map(|text| &**text)
+    }
+
+    /// Groups nodes by their text. Nodes without one are under `None`.
+    pub(crate) fn group<'a>(
+        &'a self,
+        nodes: impl Iterator<Item = &'a Identity>,
+    ) -> BTreeMap<Option<&'a str>, Vec<&'a Identity>> {
+        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        nodes.for_each(|node| groups.entry(self.of(node)).or_default().push(node));
+        groups
+    }
+
+    /// Gives the text of a label to those of its nodes that `is_known` accepts.
+    pub(super) fn set(&mut self, label: &Label, is_known: impl Fn(&Identity) -> bool) {
+        let text: Arc<str> = label.text.as_str().into();
+        let nodes = label.nodes.0.iter().filter(|node| is_known(node));
+        self.0.extend(nodes.map(|node| (node.clone(), text.clone())));
+    }
+
+    pub(super) fn remove(&mut self, node: &Identity) {
+        self.0.remove(node);
+    }
+
+    /// Returns labels that restore these texts.
+    pub(super) fn to_labels(&self) -> impl Iterator<Item = Label> {
+        Label::for_all(self.0.iter().map(|(node, text)| (node, &**text)))
+    }
+}

@@ -1,0 +1,112 @@
+//! The nodes of a job: their states, and whether they were ever asked. Pure.
+
+use std::collections::BTreeMap;
+
+use antiphon_wire::Identity;
+
+use super::record::Record;
+use super::state::State;
+
+/// The nodes by name. Limit: [`NODES_MAX`](super::record::NODES_MAX).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Nodes {
+    nodes: BTreeMap<Identity, Node>,
+    /// The number of nodes in each state that has some, because it is read before each batch.
+    counts: BTreeMap<State, usize>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Node {
+    state: State,
+    /// The end of its latest request that is over. It outlasts a retry and a dismissal.
+    past: Past,
+}
+
+/// The end of a node's request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Past {
+    NeverAsked,
+    /// The node has not reported a result, and may act until the request expires.
+    Unanswered,
+    Answered,
+}
+
+impl Nodes {
+    pub(super) fn set(&mut self, name: &Identity, state: State) {
+        let before = self.remove(name);
+        let past = match (before, state) {
+            (_, State::Done | State::Failed | State::Passed) => Past::Answered,
+            (_, State::Running) | (Some(Node { state: State::Silent, .. }), State::LeftOut(_)) => {
+                Past::Unanswered
+            }
+            // A playbook marks all its nodes as silent at its start, and at its end as missed again if
+            // they got no request. So silence alone does not show that a node was asked.
+            (before, State::Silent | State::Missed | State::Absent | State::LeftOut(_)) => {
+                before.map_or(Past::NeverAsked, |node| node.past)
+            }
+        };
+        self.nodes.insert(name.clone(), Node { state, past });
+        *self.counts.entry(state).or_default() += 1;
+    }
+
+    /// Lets a node that was asked count as missed again.
+    pub(super) fn retry(&mut self, name: &Identity) {
+        if let Some(node) = self.nodes.get_mut(name).filter(|node| node.state == State::Silent) {
+            node.past = Past::Unanswered;
+        }
+        self.set(name, State::Missed);
+    }
+
+    pub(super) fn forget(&mut self, name: &Identity) {
+        self.remove(name);
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.nodes.len()
+    }
+
+    pub(super) fn state(&self, name: &str) -> Option<State> {
+        self.nodes.get(name).map(|node| node.state)
+    }
+
+    /// Returns the end of a node's latest request.
+    pub(super) fn past(&self, name: &Identity) -> Past {
+        match self.nodes.get(name) {
+            None => Past::NeverAsked,
+            Some(Node { state: State::Silent, .. }) => Past::Unanswered,
+            Some(node) => node.past,
+        }
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&Identity, State)> {
+        self.nodes.iter().map(|(name, node)| (name, node.state))
+    }
+
+    /// Returns the states that have nodes, with their numbers.
+    pub(super) fn counts(&self) -> impl Iterator<Item = (State, usize)> {
+        self.counts.iter().map(|(state, count)| (*state, *count))
+    }
+
+    /// Returns records whose sum is these nodes.
+    pub(super) fn records(&self) -> Vec<Record> {
+        let earlier_states = self.nodes.iter().filter_map(|(name, node)| {
+            let earlier = match (node.state, node.past) {
+                (State::Done | State::Failed | State::Passed | State::Running, _)
+                | (_, Past::NeverAsked) => return None,
+                (_, Past::Unanswered) => State::Running,
+                (_, Past::Answered) => State::Failed,
+            };
+            Some((name.clone(), earlier))
+        });
+        let mut records = Record::for_all(earlier_states);
+        records.extend(Record::for_all(self.iter().map(|(name, state)| (name.clone(), state))));
+        records
+    }
+
+    fn remove(&mut self, name: &Identity) -> Option<Node> {
+        let node = self.nodes.remove(name)?;
+        self.counts.entry(node.state).and_modify(|count| *count -= 1);
+        self.counts.retain(|_, count| *count > 0);
+        Some(node)
+    }
+}

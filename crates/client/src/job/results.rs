@@ -1,0 +1,191 @@
+//! Notes the requests of a command in its job, and the results of its nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use antiphon_wire::{Identity, RequestId};
+
+use super::record::{Hold, Label, Names, Record};
+use super::{Job, JobError, State, folder, is_askable, millis, now_ms};
+use crate::text::{cut, message_line};
+
+/// Limit on the characters of a stored message. A longer one is cut.
+const MESSAGE_CHARS_MAX: usize = 200;
+/// Limit on the different messages that one command stores. Further nodes have none.
+const MESSAGES_MAX: usize = 1000;
+
+/// The requests of a command that make nodes act.
+#[derive(Debug, Default)]
+pub(crate) enum Acting {
+    #[default]
+    None,
+    /// All requests. A node's reply is its result.
+    Action,
+    /// The start of a task. A node that has only downloaded its files may be asked again.
+    Task(RequestId),
+    /// All requests. The results are known when the run ends.
+    Playbook,
+}
+
+/// The result of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct NodeResult {
+    pub(crate) state: State,
+    /// The reason for a failure, without secrets. Empty if there is none.
+    pub(crate) message: String,
+}
+
+/// The results that are not in the file yet. Limit: the nodes of the job.
+#[derive(Debug, Default)]
+pub(super) struct Unsaved {
+    states: BTreeMap<Identity, State>,
+    messages: BTreeMap<Identity, String>,
+}
+
+impl From<State> for NodeResult {
+    fn from(state: State) -> Self {
+        Self { state, message: String::new() }
+    }
+}
+
+impl Unsaved {
+    pub(super) fn records(&self) -> Vec<Record> {
+        let states = self.states.iter().map(|(node, state)| (node.clone(), *state));
+        let mut records = Record::for_all(states);
+        let messages = self.messages.iter().map(|(node, text)| (node, text.as_str()));
+        records.extend(Label::for_all(messages).map(Record::Message));
+        records
+    }
+}
+
+impl Job {
+    /// Returns true if a request makes the nodes of this job act.
+    pub(crate) fn is_acting(&self, id: &RequestId) -> bool {
+        match &self.acting {
+            Acting::None => false,
+            Acting::Action | Acting::Playbook => true,
+            Acting::Task(start) => start == id,
+        }
+    }
+
+    /// Returns true if a request starts the task that is this job.
+    pub(crate) fn is_task(&self, id: &RequestId) -> bool {
+        matches!(&self.acting, Acting::Task(start) if start == id)
+    }
+
+    /// Notes a request that is about to be published, and waits until that is on the disk. The request
+    /// must not be published after an error.
+    pub(crate) fn on_send(
+        &mut self,
+        id: &RequestId,
+        nodes: &[Identity],
+        ttl: Duration,
+    ) -> Result<(), JobError> {
+        if !self.is_acting(id) {
+            return Ok(());
+        }
+        let mut records = vec![Record::RequestsExpireMs(now_ms().saturating_add(millis(ttl)))];
+        records.extend(self.progress.change(nodes.to_vec(), State::Silent, is_askable));
+        if self.is_task(id) {
+            records
+                .push(Record::Task(Label { text: id.to_string(), nodes: Names(nodes.to_vec()) }));
+        }
+        self.write(records)
+    }
+
+    /// Notes the reply to a request. `result` is what the reply shows by itself.
+    pub(crate) fn on_reply(&mut self, id: &RequestId, sender: &str, result: NodeResult) {
+        match &self.acting {
+            Acting::Action => self.set_result(sender, result),
+            // A node also refuses a task that it has started already.
+            Acting::Task(start) if start == id && result.state == State::Done => {
+                self.set_result(sender, State::Running.into());
+            }
+            Acting::None | Acting::Task(_) | Acting::Playbook => {}
+        }
+    }
+
+    /// Notes the result of a node, which the next write includes. It counts only if the command has asked
+    /// that node, because names in replies are not verified.
+    pub(crate) fn set_result(&mut self, node: &str, result: NodeResult) {
+        let Some(node) = self.current.get(node).cloned() else { return };
+        let state = self.progress.state(&node);
+        // Two machines may answer with one name.
+        let is_second_answer = state == Some(State::Done) && result.state == State::Failed;
+        if matches!(state, Some(State::Silent | State::Running)) || is_second_answer {
+            self.note(node, result);
+        }
+    }
+
+    /// Notes the result of a task that an earlier command has started. The next write includes it.
+    pub(crate) fn set_late_result(&mut self, node: Identity, result: NodeResult) {
+        if self.progress.tasks.of(&node).is_some()
+            && self.progress.state(&node) != Some(result.state)
+        {
+            self.note(node, result);
+        }
+    }
+
+    /// Marks all nodes of the command as asked, on behalf of the run of a playbook.
+    pub(crate) fn reserve(&mut self, run: &str) -> Result<(), JobError> {
+        let nodes = self.current.iter().cloned().collect();
+        let mut records = vec![Record::RunBegun(run.to_owned())];
+        records.extend(self.progress.change(nodes, State::Silent, is_askable));
+        self.write(records)
+    }
+
+    /// Returns true if the silent nodes may be those of this run. Files of 0.5.0 do not name it.
+    pub(crate) fn has_reserved(&self, run: &str) -> bool {
+        self.definition().is_none() || self.progress.runs.contains(run)
+    }
+
+    /// Replaces the reservation of the command's nodes by their results. `failed` is given for a run that
+    /// has failed or was stopped after it had asked nodes, and has the nodes that are to blame.
+    pub(crate) fn end_run(
+        &mut self,
+        run: &str,
+        failed: Option<BTreeSet<Identity>>,
+        result: impl Fn(&Identity) -> NodeResult,
+    ) -> Result<(), JobError> {
+        let reserved = self.progress.in_state(State::Silent);
+        let reserved: Vec<_> = reserved.filter(|it| self.current.contains(*it)).cloned().collect();
+        let mut results = Unsaved::default();
+        for node in reserved {
+            let NodeResult { state, message } = result(&node);
+            results.messages.extend(self.shorten(&message).map(|text| (node.clone(), text)));
+            results.states.insert(node, state);
+        }
+        // The hold comes first, so that a crash cannot release the nodes without it.
+        let hold = failed
+            .filter(|_| self.can_be_held())
+            .map(|failed| Hold { run: run.to_owned(), failed });
+        let mut records = Vec::from_iter(hold.map(Record::Held));
+        records.extend(results.records());
+        records.push(Record::RunEnded(run.to_owned()));
+        self.write(records)
+    }
+
+    /// Returns true if a line from cron may continue the job. Only a person continues one without a name.
+    fn can_be_held(&self) -> bool {
+        self.is_named() || self.path().is_some_and(folder::has_chosen_name)
+    }
+
+    fn note(&mut self, node: Identity, NodeResult { state, message }: NodeResult) {
+        self.progress.apply(&Record::of(state, vec![node.clone()]));
+        if let Some(text) = self.shorten(&message) {
+            let label = Label { text: text.clone(), nodes: Names(vec![node.clone()]) };
+            self.progress.apply(&Record::Message(label));
+            self.unsaved.messages.insert(node.clone(), text);
+        }
+        self.unsaved.states.insert(node, state);
+    }
+
+    /// Returns a message as it is stored. Returns `None` if it is empty, or if there are too many.
+    fn shorten(&mut self, message: &str) -> Option<String> {
+        let text = cut(message_line(message).trim(), MESSAGE_CHARS_MAX);
+        if !text.is_empty() && self.messages.len() < MESSAGES_MAX {
+            self.messages.insert(text.clone());
+        }
+        self.messages.contains(&text).then_some(text)
+    }
+}
