@@ -76,6 +76,7 @@ pub(super) async fn open(
         }
         (None, None) => Job::unnamed(work),
     };
+    session.dismissed_regions.clone_from(&job.progress().dismissed_regions);
     // A finished job keeps its time, and has no node to dismiss.
     if job.is_named() && job.progress().is_finished() {
         return Ok(OpenJob { job, ..OpenJob::default() });

@@ -150,6 +150,7 @@ impl Reach {
             }
         }
         self.shortfall.allowed.clone_from(&session.client.allow_missing_regions);
+        self.shortfall.allowed.extend(session.dismissed_regions.iter().cloned());
         self.is_predicted = judgement.is_predicted();
         judgement.notes().iter().for_each(|note| session.note(note));
         let before = self.shortfall.regions().clone();

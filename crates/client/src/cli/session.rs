@@ -10,13 +10,15 @@ use crate::text::clean_line;
 pub(super) struct Session<'a> {
     pub(super) client: &'a mut Client,
     pub(super) console: &'a mut Console,
+    /// The regions that may be missing, because a person has dismissed them from the command's job.
+    pub(super) dismissed_regions: BTreeSet<String>,
     /// The notes that were printed. Limit: a few for each region.
     notes: BTreeSet<String>,
 }
 
 impl<'a> Session<'a> {
     pub(super) fn new(client: &'a mut Client, console: &'a mut Console) -> Self {
-        Self { client, console, notes: BTreeSet::new() }
+        Self { client, console, dismissed_regions: BTreeSet::new(), notes: BTreeSet::new() }
     }
 
     /// Prints a note only once, although a playbook looks for nodes several times.

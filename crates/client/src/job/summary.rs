@@ -59,9 +59,13 @@ pub struct OpenRegion {
     pub region: String,
     /// The least number of missed nodes that it has not named; null if no search has reached it.
     pub unnamed: Option<u64>,
-    /// The reason, for people.
+    /// True if the gateways no longer expect it, so that waiting does not help. Left out otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(extend("$comment" = "since 0.7.0"))]
-    pub reason: String,
+    pub unexpected: bool,
+    /// The region with the reason why it is open, for people.
+    #[serde(skip)]
+    reason: String,
 }
 
 impl JobSummary {
@@ -131,6 +135,11 @@ impl OpenRegion {
             Gap::Unlisted => format!("{region} without a list"),
             Gap::Unexpected => format!("{region} no longer expected"),
         };
-        Self { region: region.to_owned(), unnamed: gap.nodes(), reason }
+        Self {
+            region: region.to_owned(),
+            unnamed: gap.nodes(),
+            unexpected: gap == Gap::Unexpected,
+            reason,
+        }
     }
 }

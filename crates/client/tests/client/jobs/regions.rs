@@ -53,6 +53,21 @@ async fn dismissed_region_takes_its_missed_nodes_along() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn dismissed_region_no_longer_stops_a_playbook() {
+    let (site, us) = Site::of_machines(&["a", "b"]).await;
+    let line = site.playbook("{}", "{name: off, on: fleet, action: puppet.disable}") + " --job x";
+    site.set_power("b", false);
+    us.set(Us::Lost);
+    site.run(&format!("{line} --allow-missing-regions us"), &[]).await;
+
+    site.jobs("dismiss x --region us").await;
+
+    assert_eq!(site.run(&line, &[]).await.code(), 1);
+    site.set_power("b", true);
+    assert_eq!((site.run(&line, &[]).await.code(), changes(["a", "b"])), (0, [1, 1]));
+}
+
+#[tokio::test(start_paused = true)]
 async fn job_that_has_met_no_gateway_searches_all_regions_when_one_answers() {
     for (options, code) in [("", 0), ("--strict", 1)] {
         let site = Site::empty();
