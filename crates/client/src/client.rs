@@ -148,6 +148,11 @@ impl Client {
         self.regions.of(node)
     }
 
+    /// Returns true if a node has last answered without a gateway.
+    pub(crate) fn is_local(&self, node: &str) -> bool {
+        self.regions.is_local(node)
+    }
+
     /// Decodes the reply of a node, and notes the region that it came from.
     pub(crate) fn read_reply(
         &mut self,

@@ -32,7 +32,7 @@ use brakes::Brakes;
 pub use error::JobError;
 use file::JobFile;
 pub(crate) use file::{Access, Content};
-pub(crate) use folder::{Folder, is_stored};
+pub(crate) use folder::{Folder, has_chosen_name, is_stored};
 use header::Header;
 pub(crate) use header::{Definition, Inputs};
 pub(crate) use name::JobName;
@@ -96,6 +96,12 @@ impl Job {
 
     pub(crate) fn is_named(&self) -> bool {
         matches!(self.kind, Kind::Named { .. })
+    }
+
+    /// Returns true if the job has a name, so that cron may repeat its line: with `--job`, or with `--except`
+    /// and the file of such a job. Only then do the failures of earlier runs stop a later one.
+    fn is_repeated_blindly(&self) -> bool {
+        self.is_named() || self.path().is_some_and(has_chosen_name)
     }
 
     /// Returns true if an earlier command has worked on the job.
@@ -243,7 +249,9 @@ impl Job {
     pub(crate) fn begin(&mut self, nodes: &[Identity], acting: Acting) -> Result<(), JobError> {
         self.current = nodes.iter().cloned().collect();
         self.acting = acting;
-        self.add(nodes)
+        self.add(nodes)?;
+        self.update_allowed_failures();
+        Ok(())
     }
 
     /// Returns true if the command has not asked all of its nodes.

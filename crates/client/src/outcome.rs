@@ -2,12 +2,17 @@
 //!
 //! [`decide`] is the only place that chooses the exit code of such a command, unless an error has ended it.
 //!
-//! | code | with `--job` | without |
-//! |--:|---|---|
-//! | 0 | the job is finished | none of the following applies |
-//! | 1 | the job only waits for nodes or regions | `--strict` cannot show that it has missed no known node |
-//! | 2 | a node has failed or may have, the job is held, or the run was cut short | a node has failed or is silent, or a region is missing |
-//! | 3 | – | no node has answered, and no region is missing |
+//! A command exits with **1** (`Exit::Warning`) if nothing has failed, and:
+//!
+//! - it has `--job`, and the job waits: for nodes that are down or beyond its `--limit`, for a site that is
+//!   away, for a region that the user allows to be missing, or with `--strict` for a list of nodes; or
+//! - it has only `--strict`, and has missed a known node, such a site or such a region; or no gateway has
+//!   answered, a region has no list, or the job of `--except` still waits for a node.
+//!
+//! It exits with **2** (`Exit::Problem`) if a node has failed or is silent, a region or a source of nodes is
+//! missing, or failures have stopped it. With `--job`, the nodes of all runs count, and so does a run that
+//! has ended before it had asked all that it had chosen. It exits with **3** if no node has answered and no
+//! region is missing, unless a named job remains.
 
 mod lines;
 mod steps;
@@ -15,7 +20,7 @@ mod verdict;
 
 use antiphon_errors::Exit;
 
-pub(crate) use steps::steps;
+pub(crate) use steps::{hold_of, steps};
 pub use verdict::Verdict;
 
 use crate::job::{Job, Kind, Standing, State};
@@ -52,7 +57,7 @@ pub(crate) enum JobUse<'a> {
 pub(crate) struct JobRun<'a> {
     pub(crate) job: &'a Job,
     pub(crate) run: Run,
-    /// True if the command has `--strict`.
+    /// True if the command has `--strict`, even if it has made no search, unlike [`Shortfall::is_strict`].
     pub(crate) is_strict: bool,
     /// The reason why the latest results are not in the job's file.
     pub(crate) save_error: Option<String>,
@@ -60,14 +65,14 @@ pub(crate) struct JobRun<'a> {
     pub(crate) store_error: Option<String>,
 }
 
-/// The properties of a run that only its command knows.
+/// The differences between `req`, `tasks run` and playbooks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Run {
     pub(crate) offer: Offer,
     pub(crate) is_playbook: bool,
 }
 
-/// The need to print the option that finishes a job without a name.
+/// The cases in which a command without `--job` prints `--except FILE`, which finishes its job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Offer {
     /// A second run would be another job.
@@ -137,7 +142,9 @@ impl Ending<'_> {
     fn is_stopped(&self) -> bool {
         let JobUse::Run(JobRun { job, .. }) = &self.job else { return false };
         let progress = job.progress();
-        (job.excess_failures().is_some() && job.has_unasked())
+        // A command that was stopped from its start has chosen no nodes.
+        let has_more = job.has_unasked() || (job.has_history() && progress.needs_search());
+        (job.excess_failures().is_some() && has_more)
             || (progress.hold.is_some() && !progress.is_finished())
     }
 

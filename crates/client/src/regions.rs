@@ -1,6 +1,6 @@
 //! The regions from which nodes answer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_reach::Origin;
 
@@ -12,24 +12,38 @@ const ORIGIN: &str = "Antiphon-Origin";
 /// invent any number of them.
 const NODES_MAX: usize = 200_000;
 
-/// The regions of nodes that answered from another region.
+/// The origins of the nodes that have answered.
 #[derive(Debug, Default)]
-pub(crate) struct Regions(BTreeMap<String, String>);
+pub(crate) struct Regions {
+    /// The regions of the nodes whose replies have passed a gateway.
+    remote: BTreeMap<String, String>,
+    /// The other nodes.
+    local: BTreeSet<String>,
+}
 
 impl Regions {
     /// Records the origin of a reply.
     pub(crate) fn record(&mut self, node: &str, region: Option<String>) {
         match region {
-            None => drop(self.0.remove(node)),
-            Some(region) if self.0.len() < NODES_MAX || self.0.contains_key(node) => {
-                self.0.insert(node.to_owned(), region);
+            None => {
+                self.remote.remove(node);
+                if self.local.len() < NODES_MAX && !self.local.contains(node) {
+                    self.local.insert(node.to_owned());
+                }
+            }
+            Some(region) if self.remote.len() < NODES_MAX || self.remote.contains_key(node) => {
+                self.remote.insert(node.to_owned(), region);
             }
             Some(_) => {}
         }
     }
 
+    pub(crate) fn is_local(&self, node: &str) -> bool {
+        self.local.contains(node) && !self.remote.contains_key(node)
+    }
+
     pub(crate) fn of(&self, node: &str) -> Option<&str> {
-        self.0.get(node).map(String::as_str)
+        self.remote.get(node).map(String::as_str)
     }
 }
 

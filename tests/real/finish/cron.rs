@@ -74,7 +74,9 @@ async fn stopped_playbook_goes_on_only_after_a_retry() {
 
     set_hook("");
     fleet.expect("jobs retry install", 0).await;
-    assert!(fleet.expect(&line, 2).await.err.contains("5 done in eu, us; left: 1 passed\n"));
+    assert!(
+        fleet.expect(&line, 2).await.err.contains("5 done in eu, us; left: 1 passed in part\n")
+    );
     fleet.expect("jobs dismiss install --passed", 0).await;
     fleet.expect(&line, 0).await;
     fleet.assert_each_ran_once("install");

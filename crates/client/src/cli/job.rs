@@ -23,7 +23,7 @@ use crate::cli::session::Session;
 use crate::client::Client;
 use crate::console::Console;
 use crate::discovery::{DiscoveryError, Excluded, ListFormat, OwnEntries, near_matches};
-use crate::job::{Access, Acting, Job, JobSettings, State, Work, is_stored};
+use crate::job::{Access, Acting, Job, JobSettings, State, Work, has_chosen_name, is_stored};
 use crate::limit::Limit;
 use crate::outcome::Offer;
 use crate::text::some_nodes;
@@ -225,12 +225,13 @@ impl LeftOut {
 
 /// Returns the value of `--stop-at`. Fails if it could stop nothing.
 pub(super) fn stop_at(batch: &BatchArgs, client: &Client) -> Result<Option<Count>, CommandError> {
-    let Some(JobSettings { stop_at: Some(text), name, .. }) = &client.job_settings else {
+    let Some(JobSettings { stop_at: Some(text), name, except, .. }) = &client.job_settings else {
         return Ok(None);
     };
     let count =
         text.parse().map_err(|problem| CommandError::Option { option: STOP_AT, problem })?;
-    if name.is_none() && batch.batches().is_none() {
+    let continues_named_job = name.is_some() || except.iter().any(|path| has_chosen_name(path));
+    if !continues_named_job && batch.batches().is_none() {
         return Err(CommandError::Needs { needing: STOP_AT, missing: "--batch or --job" });
     }
     Ok(Some(count))
@@ -244,16 +245,19 @@ pub(super) async fn begin(
     acting: Acting,
     client: &mut Client,
 ) -> Result<(), CommandError> {
-    // Only a named job has pinged all its nodes, so that those without a region are local ones.
-    let has_local =
-        job.is_named() && nodes.iter().any(|node| client.region(node.as_str()).is_none());
-    let own = if has_local { region::of_gateways(client).await } else { None };
+    // A command without a name may end before it needs the gateways, so it does not wait for them here.
+    let has_local = job.is_named() && nodes.iter().any(|node| client.is_local(node.as_str()));
+    let mut own = if has_local { region::of_gateways(client).await } else { None };
+    // If no later search learns the name, the line with the regions must still not omit these nodes.
+    if has_local && job.progress().scope.is_empty() && !job.progress().is_blind {
+        own.get_or_insert_with(|| region::LOCAL.to_owned());
+    }
     let regions = nodes.iter().filter_map(|node| client.region(node.as_str()));
     job.cover(regions.chain(own.as_deref()).collect())?;
     Ok(job.begin(nodes, acting)?)
 }
 
-/// Returns the need to print the option that finishes the job of `req` or `tasks run`.
+/// Returns when `req` or `tasks run` prints the option that finishes its job.
 pub(super) fn offer(limit: Option<Limit>, has_gap: bool) -> Offer {
     match limit {
         Some(_) => Offer::Never,

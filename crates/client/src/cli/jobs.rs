@@ -160,15 +160,16 @@ impl JobArgs {
 fn named_nodes(
     names: &[String],
     job: &Job,
+    option: &'static str,
     refusal: impl Fn(&Identity) -> Option<&'static str>,
 ) -> Result<Vec<Identity>, CommandError> {
     let mut nodes = BTreeSet::new();
     for name in names {
         let refuse = |reason| {
             let problem = format!(
-                "{name} {reason}; nothing has changed, and antiphon jobs show lists the nodes"
+                "{name} {reason}; nothing has changed, and antiphon jobs show lists the full names"
             );
-            CommandError::Option { option: "NODE", problem }
+            CommandError::Option { option, problem }
         };
         let node = name.parse().ok().filter(|node| job.progress().state(node).is_some());
         let node = node.ok_or_else(|| refuse("is not a node of the job"))?;

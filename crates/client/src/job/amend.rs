@@ -39,7 +39,7 @@ impl Job {
 
     /// Stops the search in a region, if it is still open.
     pub(crate) fn dismiss_region(&mut self, region: &str) -> Result<(), JobError> {
-        // The first record of gaps would fix the nodes of all other regions too.
+        // Before the first search, a record of gaps would end the search in all other regions too.
         if self.progress.scope == Scope::Everywhere || !self.progress.scope.contains(region) {
             return Ok(());
         }

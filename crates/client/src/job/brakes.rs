@@ -13,29 +13,37 @@ use crate::limit::{Limit, Pick};
 pub(super) struct Brakes {
     /// The most nodes that a named job asks in all its runs.
     pub(super) limit: Option<Limit>,
-    /// The most nodes that may be failed or silent when a batch is sent.
-    pub(super) stop_at: Option<Count>,
-    /// The number of failed and silent nodes that do not count, because they are those of an earlier
-    /// command, and the job has no name.
-    pub(super) ignored_failures: usize,
+    stop_at: Option<Count>,
+    /// The most nodes that may be in trouble when a batch is sent, by `stop_at`.
+    allowed_failures: usize,
+    /// The number of nodes in trouble that do not count, because an earlier command has asked them, and
+    /// the job has no name.
+    ignored_failures: usize,
 }
 
 impl Job {
     pub(crate) fn set_stop_at(&mut self, stop_at: Option<Count>) {
         self.brakes.stop_at = stop_at;
-        self.brakes.ignored_failures = if self.is_named() { 0 } else { self.all_failures() };
+        self.brakes.ignored_failures = if self.is_repeated_blindly() { 0 } else { self.failures() };
+        self.update_allowed_failures();
     }
 
-    /// Returns the number of failed and silent nodes, if it is more than `--stop-at` allows.
-    pub(crate) fn excess_failures(&self) -> Option<usize> {
-        let stop_at = self.brakes.stop_at?;
-        let failures = self.all_failures().saturating_sub(self.brakes.ignored_failures);
-        let allowed = match stop_at {
-            Count::Nodes(allowed) => allowed,
-            Count::Percent(_) if self.is_named() => stop_at.of(self.size()),
-            Count::Percent(_) => stop_at.of(self.current.len()),
+    /// Applies a percentage of `--stop-at` to the present nodes. That takes a look at each of them, so
+    /// it is not done for each batch.
+    pub(super) fn update_allowed_failures(&mut self) {
+        self.brakes.allowed_failures = match self.brakes.stop_at {
+            None => return,
+            Some(Count::Nodes(allowed)) => allowed,
+            Some(share) if self.is_repeated_blindly() => share.of(self.size()),
+            Some(share) => share.of(self.current.len()),
         };
-        (failures > allowed).then_some(failures)
+    }
+
+    /// Returns the number of nodes in trouble, if it is more than `--stop-at` allows.
+    pub(crate) fn excess_failures(&self) -> Option<usize> {
+        let Brakes { stop_at, allowed_failures, ignored_failures, .. } = self.brakes;
+        let failures = self.failures().saturating_sub(ignored_failures);
+        (stop_at.is_some() && failures > allowed_failures).then_some(failures)
     }
 
     /// Returns true if `--limit` keeps the job from asking any node that it has not asked before.
@@ -46,13 +54,15 @@ impl Job {
     /// Returns those of the askable nodes that a run asks, in order. Retried nodes have kept their place
     /// within the limit. They come first, so that a repair that has not worked stops the job again.
     pub(crate) fn choose(&self, nodes: Vec<Identity>, pick: Pick) -> Vec<Identity> {
-        let (mut chosen, new): (Vec<_>, Vec<_>) =
+        let (chosen, new): (Vec<_>, Vec<_>) =
             nodes.into_iter().partition(|node| self.progress.was_asked(node));
-        match self.room() {
-            Some(room) => chosen.extend(Limit::Count(room).apply(new, pick)),
-            None => chosen.extend(new),
-        }
-        chosen
+        let Some(room) = self.room() else { return [chosen, new].concat() };
+        // A node that could not prepare a task would otherwise take the canary's place in each run.
+        let (hindered, fresh): (Vec<_>, Vec<_>) =
+            new.into_iter().partition(|node| self.progress.messages.of(node).is_some());
+        let fresh = Limit::Count(room).apply(fresh, pick);
+        let hindered = Limit::Count(room - fresh.len()).apply(hindered, pick);
+        [chosen, fresh, hindered].concat()
     }
 
     /// Returns the number of further nodes that `--limit` allows.
@@ -61,13 +71,16 @@ impl Job {
         Some(allowed.saturating_sub(self.progress.asked().count()))
     }
 
-    /// Returns the number of nodes to which a percentage refers. Lists of `--except` have further names.
+    /// Returns the number of nodes to which a percentage refers. Those that were left out before they were
+    /// asked do not count, because a list of `--except` may name any number of other machines.
     fn size(&self) -> usize {
         let left_out = self.progress.in_states(|state| matches!(state, State::LeftOut(_)));
         self.progress.len() - left_out.filter(|node| !self.progress.was_asked(node)).count()
     }
 
-    fn all_failures(&self) -> usize {
-        self.progress.count(|state| matches!(state, State::Failed | State::Silent))
+    /// Returns the number of nodes in trouble. A task that has outlasted `--timeout` counts like a silent
+    /// node, because it may still fail.
+    fn failures(&self) -> usize {
+        self.progress.count(|state| matches!(state, State::Failed | State::Silent | State::Running))
     }
 }

@@ -181,7 +181,7 @@ pub(crate) fn is_stored(path: &Path) -> bool {
 }
 
 /// Returns true for the file of a job that a user has named.
-pub(super) fn has_chosen_name(path: &Path) -> bool {
+pub(crate) fn has_chosen_name(path: &Path) -> bool {
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     is_in_folder(&path) && name_of(&path).is_some_and(|name| !name.is_generated())
 }

@@ -18,11 +18,11 @@ pub(super) struct Nodes {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Node {
     state: State,
-    /// The end of its latest request that is over. It outlasts a retry and a dismissal.
+    /// The fate of its latest request. The state no longer shows that after a retry or a dismissal.
     past: Past,
 }
 
-/// The end of a node's request.
+/// The fate of the latest request to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Past {
     NeverAsked,
@@ -69,7 +69,7 @@ impl Nodes {
         self.nodes.get(name).map(|node| node.state)
     }
 
-    /// Returns the end of a node's latest request.
+    /// Returns the fate of the latest request to a node.
     pub(super) fn past(&self, name: &Identity) -> Past {
         match self.nodes.get(name) {
             None => Past::NeverAsked,
@@ -89,6 +89,7 @@ impl Nodes {
 
     /// Returns records whose sum is these nodes.
     pub(super) fn records(&self) -> Vec<Record> {
+        // No record has a node's past, so an earlier state that leads to the same past stands in for it.
         let earlier_states = self.nodes.iter().filter_map(|(name, node)| {
             let earlier = match (node.state, node.past) {
                 (State::Done | State::Failed | State::Passed | State::Running, _)

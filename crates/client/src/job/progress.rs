@@ -22,7 +22,7 @@ pub(crate) struct Progress {
     nodes: Nodes,
     /// The nodes among those left out whose names may be misspelt.
     pub(crate) unchecked: BTreeSet<Identity>,
-    /// The reasons why nodes have failed, and the steps that passed nodes have got.
+    /// The reasons why nodes have failed or could not be asked, and the steps that passed nodes have got.
     pub(crate) messages: Labels,
     /// The ids of the tasks whose results are not known.
     pub(crate) tasks: Labels,
@@ -121,7 +121,7 @@ impl Progress {
         if state != State::Running {
             self.tasks.remove(node);
         }
-        // Only a person gives these states to a node that has failed.
+        // A failed node becomes missed only by a retry, and left out only by a dismissal or a list.
         if let Some(hold) = &mut self.hold
             && matches!(state, State::Missed | State::LeftOut(_))
             && hold.failed.remove(node)

@@ -39,7 +39,7 @@ pub(super) enum Record {
     Unchecked(Names),
     /// Such entries that a search has found, or whose mistake was reported.
     Checked(Names),
-    /// The reason for the present state of failed or passed nodes. It is untrusted text.
+    /// The reason why nodes have failed or could not be asked, or the steps that they have passed. It is untrusted text.
     Message(Label),
     /// The id of the task that silent or running nodes have got.
     Task(Label),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use antiphon_wire::{Identity, RequestId};
 
 use super::record::{Hold, Label, Names, Record};
-use super::{Job, JobError, State, folder, is_askable, millis, now_ms};
+use super::{Job, JobError, State, is_askable, millis, now_ms};
 use crate::text::{cut, message_line};
 
 /// Limit on the characters of a stored message. A longer one is cut.
@@ -117,6 +117,19 @@ impl Job {
         }
     }
 
+    /// Notes why a node that the command has chosen cannot be asked. The next write includes that.
+    pub(crate) fn set_hindrance(&mut self, node: &Identity, message: &str) {
+        let text = self.shorten(message);
+        let is_new = self.progress.messages.of(node) != text.as_deref();
+        if is_new && self.current.contains(node) && self.progress.state(node) == Some(State::Missed)
+        {
+            self.note(
+                node.clone(),
+                NodeResult { state: State::Missed, message: message.to_owned() },
+            );
+        }
+    }
+
     /// Notes the result of a task that an earlier command has started. The next write includes it.
     pub(crate) fn set_late_result(&mut self, node: Identity, result: NodeResult) {
         if self.progress.tasks.of(&node).is_some()
@@ -157,17 +170,12 @@ impl Job {
         }
         // The hold comes first, so that a crash cannot release the nodes without it.
         let hold = failed
-            .filter(|_| self.can_be_held())
+            .filter(|_| self.is_repeated_blindly())
             .map(|failed| Hold { run: run.to_owned(), failed });
         let mut records = Vec::from_iter(hold.map(Record::Held));
         records.extend(results.records());
         records.push(Record::RunEnded(run.to_owned()));
         self.write(records)
-    }
-
-    /// Returns true if a line from cron may continue the job. Only a person continues one without a name.
-    fn can_be_held(&self) -> bool {
-        self.is_named() || self.path().is_some_and(folder::has_chosen_name)
     }
 
     fn note(&mut self, node: Identity, NodeResult { state, message }: NodeResult) {

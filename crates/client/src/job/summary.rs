@@ -107,7 +107,7 @@ impl JobSummary {
         let NodeCounts { failed, silent, running, missed, .. } = self.counts;
         let counts = [
             (failed, "failed"),
-            (self.passed, "passed"),
+            (self.passed, "passed in part"),
             (silent, "silent"),
             (running, "running"),
             (missed - self.may_not_match, "missed"),

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use antiphon_output::quoted;
+use antiphon_output::{human, quoted};
 use antiphon_wire::Identity;
 
-use super::steps::{hold, steps};
+use super::steps::{hold_of, steps};
 use super::{Ending, JobRun, JobUse, Offer};
 use crate::job::{Job, State, date};
 use crate::text::some_nodes;
@@ -114,6 +114,7 @@ fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
         waiting(State::Missed).filter(|node| job.has_history() && !shown.contains(node.as_str()));
     lines
         .extend(names(missed).map(|nodes| format!("These nodes have not been asked yet: {nodes}")));
+    lines.extend(messages(job, State::Missed));
     let absent = waiting(State::Absent).filter(|_| job.has_history() || job.is_named());
     lines.extend(names(absent).map(|nodes| {
         format!("These nodes were absent, may not match, and have not been asked yet: {nodes}")
@@ -148,21 +149,22 @@ fn standing(job: &Job) -> Vec<String> {
     }
     lines.push(format!("Job {name} is not finished: {done}; left: {}", summary.left()));
     lines.push(format!("  To see its nodes: antiphon jobs show {name}"));
-    let steps = steps(name, job.progress(), &wait_or_brake(job));
+    lines.extend(reason_to_stop_at(job).map(|reason| format!("  {reason}")));
+    let steps = steps(name, job.progress(), wait_or_widen(job));
     lines.extend(steps.iter().map(|step| format!("  {step}")));
     lines
 }
 
-/// Returns the step for the nodes and regions that a named job has not reached yet.
-fn wait_or_brake(job: &Job) -> String {
+/// Returns the step for the nodes and regions that a named job has not reached yet, if a run can help.
+fn wait_or_widen(job: &Job) -> Option<&'static str> {
     let progress = job.progress();
     let waits_for_new_nodes = progress.count(State::is_waiting) > progress.retried().count();
-    if let Some(failures) = job.excess_failures() {
-        format!("{} Retry or dismiss them.", too_many(failures))
+    if job.excess_failures().is_some() && progress.counts().running == 0 {
+        None
     } else if job.is_at_limit() && (waits_for_new_nodes || !progress.scope.is_empty()) {
-        "The job has reached its --limit. To go on, raise or omit that.".to_owned()
+        Some("The job has reached its --limit. To go on, raise or omit that.")
     } else {
-        "Repeat this command later. It asks no node twice.".to_owned()
+        Some("Repeat this command later. It asks no node twice.")
     }
 }
 
@@ -171,13 +173,14 @@ fn reason_to_stop(job: &Job, ending: &Ending<'_>) -> Option<String> {
     if !ending.is_stopped() {
         return None;
     }
-    job.excess_failures().map(too_many).or_else(|| hold(&job.summary()?.name, job.progress()))
+    reason_to_stop_at(job).or_else(|| hold_of(job))
 }
 
-fn too_many(failures: usize) -> String {
-    format!(
-        "No further node is asked, because --stop-at does not allow {failures} failed or silent."
-    )
+fn reason_to_stop_at(job: &Job) -> Option<String> {
+    let nodes = human::count(job.excess_failures()? as u64, "node");
+    Some(format!(
+        "No further node is asked, because --stop-at does not allow {nodes} to fail or to be without a result."
+    ))
 }
 
 /// Returns the option that finishes a job without a name.

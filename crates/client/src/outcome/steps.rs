@@ -2,35 +2,38 @@
 
 use antiphon_output::quoted;
 
-use crate::job::{Gap, Progress, Scope, State};
+use crate::job::{Gap, Job, Progress, Scope, State};
 
 /// The maximum number of regions that get a step of their own, because a hub may have a thousand sites.
 const REGIONS_MAX: usize = 5;
 
 /// Returns a line for each step. `wait` is the line for nodes and regions that a later run can reach.
-pub(crate) fn steps(name: &str, progress: &Progress, wait: &str) -> Vec<String> {
+pub(crate) fn steps(name: &str, progress: &Progress, wait: Option<&str>) -> Vec<String> {
     if progress.is_finished() {
         return Vec::new();
     }
-    if let Some(run) = progress.runs.first() {
-        return vec![format!(
-            "A run was interrupted. To continue it: antiphon playbook resume {run}"
-        )];
-    }
     let mut lines = Vec::from_iter(hold(name, progress));
+    // The other steps would be refused for the nodes of such a run, which count as silent.
+    if let Some(run) = progress.runs.first() {
+        lines
+            .push(format!("A run was interrupted. To continue it: antiphon playbook resume {run}"));
+        return lines;
+    }
     lines.extend(for_asked_nodes(name, progress));
     lines.extend(for_regions(name, progress));
     if progress.count(State::is_waiting) > 0 {
         lines.push(format!("To go on without a missed node: antiphon jobs dismiss {name} NODE"));
     }
-    if progress.hold.is_none() && can_wait(progress) {
-        lines.push(wait.to_owned());
-    }
+    lines.extend(wait.filter(|_| progress.hold.is_none() && can_wait(progress)).map(str::to_owned));
     lines
 }
 
-/// Returns the reason why the job asks no node, and how to end that.
-pub(super) fn hold(name: &str, progress: &Progress) -> Option<String> {
+/// Returns the reason why a held job asks no node, and how to end that.
+pub(crate) fn hold_of(job: &Job) -> Option<String> {
+    hold(&job.summary()?.name, job.progress())
+}
+
+fn hold(name: &str, progress: &Progress) -> Option<String> {
     let run = &progress.hold.as_ref()?.run;
     Some(format!(
         "The job is held, because run {run} has failed or was stopped. It asks no node until you run: antiphon jobs retry {name}"
@@ -74,7 +77,7 @@ fn for_regions(name: &str, progress: &Progress) -> Vec<String> {
                 format!("Region {region} is no longer expected. To go on without it: {dismiss}")
             }
             Gap::Unlisted => {
-                format!("To go on without a list of the nodes in {region}, omit --strict.")
+                format!("Region {region} has no list of its nodes. To accept that, omit --strict.")
             }
             Gap::Unreached | Gap::Unnamed(_) => {
                 format!("To go on without region {region}: {dismiss}")

@@ -91,6 +91,7 @@ pub async fn run_in_batches(
 ) -> Result<Vec<Outcome>, TaskError> {
     let mut asked = Asked::new(run)?;
     let mut outcomes = asked.download(client, nodes, progress).await?;
+    note_hindrances(client, run, &outcomes);
     let ready = without(nodes, &outcomes);
     let size = batches.map_or(ready.len(), |batches| batches.size).max(1);
     let mut routes = RouteWatch::new(run.collective, AGENT, "run_no_wait");
@@ -137,6 +138,7 @@ pub async fn start_all(
 ) -> Result<Vec<Outcome>, TaskError> {
     let mut asked = Asked::new(run)?;
     let mut outcomes = asked.download(client, nodes, progress).await?;
+    note_hindrances(client, run, &outcomes);
     if !client.stop.is_cancelled() {
         let ready = without(nodes, &outcomes);
         let Start { refused, unconfirmed } = asked.start(client, &ready, progress).await?;
@@ -183,6 +185,16 @@ pub async fn start(
     progress: &mut dyn FnMut(Event<'_>),
 ) -> Result<Vec<Outcome>, TaskError> {
     Ok(Asked::new(run)?.start(client, nodes, progress).await?.refused)
+}
+
+/// Tells the client's job, if that is this task, why nodes could not get its files. They stay askable.
+fn note_hindrances(client: &mut Client, run: &Run<'_>, outcomes: &[Outcome]) {
+    if client.job.is_task(run.id.request_id()) {
+        let mask = secrets(run.inputs);
+        for outcome in outcomes {
+            client.job.set_hindrance(&outcome.node, &mask.text(&outcome.reason));
+        }
+    }
 }
 
 /// Stores outcomes in the client's job, if that is this task. `running` is the state of a node on which

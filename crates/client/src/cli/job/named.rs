@@ -7,7 +7,7 @@ use antiphon_output::{human, quoted};
 use antiphon_wire::Collective;
 use antiphon_wire::reach::Intent;
 
-use super::{EXCEPT, JOB, STOP_AT};
+use super::{EXCEPT, JOB};
 use crate::cli::CommandError;
 use crate::cli::session::Session;
 use crate::client::{Client, ExchangeError};
@@ -76,14 +76,20 @@ fn advice_after_refusal(
         return Vec::new();
     }
     let Ok(file) = settings.folder().map(|folder| folder.path(name)) else { return Vec::new() };
-    if Job::continued(&file, work, Access::Read, settings).is_err() {
+    let Ok((_, has_other_inputs)) = Job::continued(&file, work, Access::Read, settings) else {
         return Vec::new();
-    }
-    let purpose = format!("To ask only the nodes that job {name} has not asked");
+    };
+    let purpose = if has_other_inputs {
+        format!(
+            "If the change is intended, and only the nodes that job {name} has not asked are to get it"
+        )
+    } else {
+        format!("To ask only the nodes that job {name} has not asked")
+    };
     let mut lines = match with_file(&settings.arguments, &file).filter(|_| !work.has_secrets) {
         Some(line) => vec![format!("{purpose}, run:"), format!("  {line}")],
         None => vec![
-            format!("{purpose}, replace {JOB} with:"),
+            format!("{purpose}, replace {JOB} and any --expires with:"),
             format!("  {EXCEPT} {} {STRICT}", quoted(&file.to_string_lossy())),
         ],
     };
@@ -102,8 +108,7 @@ fn with_file(arguments: &[String], file: &Path) -> Option<String> {
     let mut words = arguments.iter();
     while let Some(word) = words.next() {
         let option = name_of(word);
-        let needs_name =
-            option == JOB || option == "--expires" || (option == STOP_AT && !has("--batch"));
+        let needs_name = option == JOB || option == "--expires";
         if !needs_name {
             line.push(quoted(word).to_string());
             continue;
@@ -128,11 +133,7 @@ mod tests {
         for (given, expected) in [
             ("req a b --job x -C web", "req a b --except /x.job --strict -C web"),
             ("req a b --strict --expires=1h --job=x", "req a b --strict --except /x.job"),
-            ("req a b --stop-at 0 --job x", "req a b --except /x.job --strict"),
-            (
-                "req a b --batch 1 --stop-at 0 --job x",
-                "req a b --batch 1 --stop-at 0 --except /x.job --strict",
-            ),
+            ("req a b --stop-at 0 --job x", "req a b --stop-at 0 --except /x.job --strict"),
         ] {
             let arguments: Vec<_> = given.split(' ').map(str::to_owned).collect();
             let line = with_file(&arguments, Path::new("/x.job"));

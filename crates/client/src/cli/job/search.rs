@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use antiphon_output::quoted;
 use antiphon_wire::Identity;
 
 use super::{OpenJob, leave_out};
@@ -87,6 +88,13 @@ pub(in crate::cli) fn add_search<'a>(
             "These nodes do not match, and leave the job; check those that were rebuilt, and may lack their facts: {}",
             some_nodes(unmatched.iter().map(Identity::as_str), NAMED)
         ));
+        if let Some(path) = job.path().filter(|_| job.is_named()) {
+            let file = path.to_string_lossy();
+            session.console.say(&format!(
+                "  To ask one that matches later, replace --job with: --except {} -I NODE",
+                quoted(&file)
+            ));
+        }
     }
     job.narrow(&mut reach.shortfall.missed);
     Ok(())
@@ -116,11 +124,12 @@ fn discard_if_void(job: &mut Job, shortfall: &Shortfall) -> bool {
     let progress = job.progress();
     // The entries of the user's lists are in the job even if no search has found them.
     let never_found = progress.unchecked.len() + progress.count(State::has_dropped_out);
-    let has_asked_none = !job.has_history() || progress.len() == never_found;
+    let has_matched_none = !job.has_history() || progress.len() == never_found;
     // With --strict, a region without a list stays open, but no node is known there to wait for.
     let lacks_only_lists =
         progress.len() == never_found && !shortfall.has_gap() && progress.scope.lacks_only_lists();
-    let is_void = job.is_named() && has_asked_none && (progress.is_finished() || lacks_only_lists);
+    let is_void =
+        job.is_named() && has_matched_none && (progress.is_finished() || lacks_only_lists);
     if is_void {
         job.discard();
     }

@@ -69,7 +69,7 @@ impl DismissArgs {
             let count = human::count(nodes.len() as u64, "node");
             console.say(&format!("Dismissed {count} from job {name}: {}", some_names(&nodes)));
         } else if self.region.is_none() {
-            console.say(&format!("Job {name} has no such node to dismiss"));
+            console.say(&format!("Job {name} has no open node of that kind"));
         }
         report_hold(&job, was_held, console);
         if let Some(summary) = job.summary() {
@@ -95,7 +95,7 @@ impl DismissArgs {
             State::Absent => self.missed || self.may_not_match,
             State::Done | State::LeftOut(_) => false,
         };
-        let mut nodes = named_nodes(&self.nodes, job, |_| None)?;
+        let mut nodes = named_nodes(&self.nodes, job, "jobs dismiss", |_| None)?;
         nodes.retain(|node| job.progress().state(node).is_some_and(State::is_open));
         nodes.extend(job.progress().in_states(is_chosen).cloned());
         Ok(nodes)
@@ -107,7 +107,7 @@ fn nodes_of_region(region: &str, job: &Job) -> Result<Vec<Identity>, CommandErro
     let nodes = job.open_nodes_in(region);
     let progress = job.progress();
     let problem = if progress.scope == Scope::Everywhere {
-        "no search has shown yet which regions the job has; run it once while a gateway answers"
+        "no run has fixed the regions of the job yet; let one do so, if need be with --allow-missing-regions"
             .to_owned()
     } else if progress.scope.contains(region)
         || !nodes.is_empty()

@@ -54,7 +54,7 @@ impl RetryArgs {
         } else {
             let refusal =
                 |node: &Identity| (!job.progress().was_asked(node)).then_some("has not been asked");
-            (named_nodes(names, &job, refusal)?, "NODE")
+            (named_nodes(names, &job, "jobs retry", refusal)?, "jobs retry")
         };
         if self.silent || nodes.iter().any(|node| job.progress().is_unanswered(node)) {
             end_interrupted_runs(&mut job, option, environment)?;
@@ -65,10 +65,12 @@ impl RetryArgs {
         if names.is_empty() {
             job.end_hold()?;
         }
-        let count = human::count(nodes.len() as u64, "node");
-        let named =
-            if nodes.is_empty() { String::new() } else { format!(": {}", some_names(&nodes)) };
-        console.say(&format!("The next run of job {name} asks {count} once more{named}"));
+        if nodes.is_empty() {
+            console.say(&format!("Job {name} has no node to retry in that state"));
+        } else {
+            let (count, names) = (human::count(nodes.len() as u64, "node"), some_names(&nodes));
+            console.say(&format!("The next run of job {name} asks {count} once more: {names}"));
+        }
         super::report_hold(&job, was_held, console);
         if !name.is_generated() && job.definition().is_some_and(|it| it.is_expired(now_ms())) {
             console.say("The job has expired, so that run needs --except with its file");

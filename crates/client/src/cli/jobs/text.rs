@@ -98,6 +98,8 @@ fn left(job: &ListedJob) -> String {
         format!("{left} (expired)")
     } else if job.summary.held_by.is_some() {
         format!("{left} (held)")
+    } else if job.summary.without_gateway {
+        format!("{left} (no gateway has answered)")
     } else {
         left
     }
@@ -112,7 +114,7 @@ fn next_steps(job: &ListedJob, progress: &Progress) -> Vec<String> {
         format!("--job {}", summary.name)
     };
     let wait = format!("To go on later, and ask no node twice, run its command with {option}");
-    let mut lines = steps(&summary.name, progress, &wait);
+    let mut lines = steps(&summary.name, progress, Some(&wait));
     if summary.without_gateway {
         lines.push("No gateway has answered its search, so it may lack regions.".to_owned());
     }

@@ -20,17 +20,19 @@ use crate::cli::job::OpenJob;
 use crate::cli::piped::refuse_list;
 use crate::cli::region::LOCAL;
 use crate::cli::session::Session;
-use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client, job};
+use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client, end, job};
 use crate::client::Client;
 use crate::config::Config;
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::{Access, Job, State as NodeState, now_ms};
+use crate::outcome::{Offer, Run};
 use crate::playbook::{
     Begun, Driver, Event, Folder, Lock, Omitted, Playbook, Report, Secrets, Setup, State, Store,
     StoreError, Way, Work, check, check_tasks, find_inputs, timeouts,
 };
 use crate::request::new_request_id;
+use crate::shortfall::Shortfall;
 use crate::tasks::Source;
 
 /// Options of `antiphon playbook run`.
@@ -208,8 +210,10 @@ impl RunPlaybookArgs {
         let found = if is_idle {
             Found::default()
         } else {
-            let found = find(&prepared, &context, &mut open, session).await;
-            found.inspect_err(|error| release_name(&mut open.job, error))?
+            match find(&prepared, &context, &mut open, session).await {
+                Ok(found) => found,
+                Err(error) => return end_without_run(open.job, error, session),
+            }
         };
         let mut job = open.job;
         let mut begun =
@@ -261,12 +265,21 @@ impl RunPlaybookArgs {
     }
 }
 
-/// Removes a job that this command has created, if its node set is wrong. The corrected playbook would
-/// otherwise be refused under the same name.
-fn release_name(job: &mut Job, error: &PlaybookError) {
+/// Ends a command whose search for nodes has failed.
+fn end_without_run(
+    mut job: Job,
+    error: PlaybookError,
+    session: &mut Session<'_>,
+) -> Result<Exit, PlaybookError> {
+    if job.is_named() && matches!(error, PlaybookError::Unreached { .. }) {
+        let run = Run { offer: Offer::Never, is_playbook: true };
+        return end::with_job(Err(error), &Shortfall::default(), job, run, session);
+    }
+    // The node set is wrong. The corrected playbook would be refused under the same name.
     if job.is_named() && !job.has_history() && error.verdict() == Verdict::Usage {
         job.discard();
     }
+    Err(error)
 }
 
 /// Returns the report of a run without any step.

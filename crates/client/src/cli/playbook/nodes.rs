@@ -122,7 +122,7 @@ pub(super) async fn find_nodes(
         if !is_unsearched
             && job::add_retried(&open.job, &mut nodes, &mut reach, purpose, session).await?
         {
-            // The search shows nothing about the machines that have these names.
+            // These nodes did not answer the search, so it cannot show whether two machines have one name.
             duplicates = None;
         }
         let own_region = region::name(context.own_region.as_deref(), session.client).await;

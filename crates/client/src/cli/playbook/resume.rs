@@ -11,6 +11,7 @@ use crate::cli::{ConnectArgs, FormatArgs, client};
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::Job;
+use crate::outcome::hold_of;
 use crate::playbook::{
     Begun, Decision, Event, Folder, Playbook, Report, State, Store, StoreError, Way, find_inputs,
 };
@@ -121,6 +122,12 @@ impl ResumeArgs {
         } else {
             finish::reopen(&folder.omitted()?, &begun, console)?
         };
+        // Another run of the same job has failed since this one was interrupted.
+        if let Some(hold) = hold_of(&job).filter(|_| purpose == TakeoverPurpose::GoOn) {
+            console.say(&hold);
+            client.close().await;
+            return Ok(Exit::Problem);
+        }
         let run = Running { playbook, folder, begun, inputs, tasks, job };
         let session = &mut Session::new(&mut client, console);
         let exit = run.drive(session, &mut screen, |taken| match (done, purpose) {

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::{Site, assert_ends, assert_refused, offered};
 use crate::machines::{self, changes};
+use crate::nodes::failing;
 
 const NODES: [&str; 4] = ["a", "b", "c", "d.far.us"];
 const REQ: &str = "req puppet disable";
@@ -20,7 +21,7 @@ async fn bad_change_reaches_one_node_until_it_is_retried() {
         let line = format!("{command} --job x --batch 1 --stop-at 0");
         set_broken(true);
         for _ in 0..2 {
-            assert_ends(&site.run(&line, &[]).await, 2, "--stop-at does not allow 1 failed");
+            assert_ends(&site.run(&line, &[]).await, 2, "--stop-at does not allow 1 node to fail");
         }
         let first = changes(NODES);
         assert_eq!(first.iter().sum::<usize>(), 1);
@@ -61,7 +62,7 @@ async fn stop_at_without_a_name_leaves_the_rest_to_a_later_command() {
     set_broken(true);
 
     let first = site.run(&line, &[]).await;
-    assert_ends(&first, 2, "--stop-at does not allow 2 failed");
+    assert_ends(&first, 2, "--stop-at does not allow 2 nodes to fail");
     let stats = &first.json()["request_stats"];
     assert_eq!((&stats["discovered"], stats["no_responses"][0].as_str()), (&json!(2), None));
 
@@ -128,4 +129,43 @@ async fn job_that_began_with_a_limit_and_no_name_is_not_widened() {
 
     site.run(&format!("{REQ} --limit 1"), &[job["file"].as_str().unwrap()]).await;
     assert_eq!(changes(NODES), [1, 1, 1, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn file_of_a_named_job_stays_stopped() {
+    let (site, _) = Site::of_machines(&NODES).await;
+    set_broken(true);
+    let first = site.run(&format!("{REQ} -j --job x --limit 1 --stop-at 0"), &[]).await.json();
+
+    let by_file =
+        site.run(&format!("{REQ} --stop-at 0"), &[first["job"]["file"].as_str().unwrap()]).await;
+
+    assert_ends(&by_file, 2, "--stop-at does not allow 1 node");
+    assert_eq!(changes(NODES), [1, 0, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn task_that_outlasts_its_timeout_stops_the_job_until_it_has_succeeded() {
+    let (site, _) = Site::of_machines(&NODES).await;
+    let line = format!("{} --job x --batch 1 --stop-at 0 --timeout 5", site.task());
+    machines::with("a", |machine| machine.is_busy = true);
+    assert_ends(&site.run(&line, &[]).await, 2, "Repeat this command later");
+    assert_eq!(changes(NODES), [1, 0, 0, 0]);
+
+    machines::with("a", |machine| machine.is_busy = false);
+
+    assert_eq!((site.run(&line, &[]).await.code(), changes(NODES)), (0, [1; 4]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_that_cannot_prepare_a_task_gives_up_its_place_as_canary() {
+    let (site, _) = Site::of_machines(&["b", "c.far.us"]).await;
+    site.start(&[("a", failing)]).await;
+    let line = format!("{} --job x --limit 1", site.task());
+    assert_eq!(site.run(&line, &[]).await.code(), 2);
+
+    assert_ends(&site.run(&line, &[]).await, 1, "  a: ");
+
+    assert_eq!(changes(["b", "c.far.us"]), [1, 0]);
+    assert!(site.jobs("show x").await.out.contains("no luck"));
 }

@@ -1,5 +1,7 @@
 //! A playbook that has failed holds its job, and a later run serves the nodes that are left.
 
+use std::fs;
+
 use serde_json::json;
 
 use super::{Site, Us, assert_ends};
@@ -73,7 +75,7 @@ async fn retry_spares_the_nodes_that_have_passed() {
     machines::with("b", |machine| machine.is_broken = false);
 
     site.jobs("retry x").await;
-    assert_ends(&site.run(&line, &[]).await, 2, "3 done in eu, us; left: 1 passed\n");
+    assert_ends(&site.run(&line, &[]).await, 2, "3 done in eu, us; left: 1 passed in part\n");
     assert_eq!(changes(NODES), [1, 2, 1, 1]);
 
     site.jobs("retry x a").await;
@@ -115,4 +117,30 @@ async fn retried_node_runs_the_playbook_although_it_no_longer_matches() {
     site.jobs("retry x").await;
 
     assert_eq!((site.run(&line, &[]).await.code(), changes(["a", "d.far.us"])), (0, [1, 2]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_undo_before_the_end_of_its_steps_makes_a_node_fail() {
+    let quiet = "{name: quiet, action: puppet.status, undo: {action: puppet.enable}}";
+    let last = "{name: last, on: fleet, action: puppet.status}";
+    let in_each_batch = rollout(0).replace("steps: [", &format!("steps: [{quiet}, "));
+    let around_all = format!("{}, {}", quiet.replace("quiet,", "quiet, on: fleet,"), rollout(0));
+    for (steps, failed) in
+        [(in_each_batch, json!(["b"])), (around_all, json!(["a", "b", "d.far.us"]))]
+    {
+        let (site, _) = failed_on_b(&format!("{steps}, {last}")).await;
+        assert_eq!(site.nodes_of("x").await["failed"], failed, "{steps}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_condition_stores_no_data_of_the_answer() {
+    let (site, _) = Site::of_machines(&["a"]).await;
+    let step = "{name: look, on: fleet, action: puppet.status, expect: [status = quoted]}";
+    let job =
+        site.run(&(site.playbook("{}", step) + " --job x -j"), &[]).await.json()["job"].clone();
+
+    let stored = fs::read_to_string(job["file"].as_str().unwrap()).unwrap();
+
+    assert!(stored.contains("look: not as expected") && !stored.contains("quoted"), "{stored}");
 }

@@ -53,6 +53,13 @@ async fn dismissed_region_takes_its_missed_nodes_along() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn own_region_is_dismissed_with_the_nodes_that_have_answered() {
+    let (site, _) = Site::of_machines(&["a", "b", "c", "d.far.us"]).await;
+    site.run(&format!("{LINE} --limit 1"), &[]).await;
+    assert_ends(&site.jobs("dismiss x --region eu").await, 0, "2 nodes from job x: b, c\n");
+}
+
+#[tokio::test(start_paused = true)]
 async fn dismissed_region_no_longer_stops_a_playbook() {
     let (site, us) = Site::of_machines(&["a", "b"]).await;
     let line = site.playbook("{}", "{name: off, on: fleet, action: puppet.disable}") + " --job x";

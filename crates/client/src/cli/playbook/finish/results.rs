@@ -6,7 +6,7 @@ use antiphon_playbook::{HERE, Steps};
 use antiphon_wire::Identity;
 
 use crate::job::{NodeResult, State};
-use crate::playbook::{self, Playbook, Purpose, Report, Work};
+use crate::playbook::{self, Answered, Playbook, Purpose, Report, Work};
 
 /// The results of the nodes of a run that has ended.
 pub(super) struct Results<'a> {
@@ -22,12 +22,36 @@ pub(super) struct Results<'a> {
 /// The requests that one node has got.
 #[derive(Default)]
 struct Asked<'a> {
-    /// The names of its steps, in order.
-    steps: Vec<&'a str>,
-    /// True if it has answered the latest of these.
-    has_answered: bool,
-    /// True if it was asked to undo one.
+    /// The names of its steps in order, each with the answer to its last attempt.
+    steps: Vec<(&'a str, &'a Answered)>,
+    /// True if it was asked to undo a step before it had passed all steps beside that one. After these,
+    /// a good run asks for that too.
     has_undone: bool,
+}
+
+impl Asked<'_> {
+    fn has_answered(&self) -> bool {
+        self.steps.last().is_some_and(|(_, answer)| answer.status.is_some())
+    }
+
+    fn has_passed(&self, wanted: &str) -> bool {
+        self.steps.iter().any(|(step, answer)| *step == wanted && answer.status == Some(0))
+    }
+
+    /// Returns the step and the status message of a failure. The report's `reason` is not stored,
+    /// because for a failed condition it quotes the data of the answer.
+    fn message(&self, reason: &str, run: &str) -> String {
+        let mut steps = self.steps.iter().rev();
+        match steps
+            .find(|(step, _)| reason.strip_prefix(step).is_some_and(|it| it.starts_with(':')))
+        {
+            Some((step, answer)) if answer.status != Some(0) => {
+                format!("{step}: {}", answer.message)
+            }
+            Some((step, _)) => format!("{step}: not as expected; see antiphon playbook show {run}"),
+            None => format!("see antiphon playbook show {run}"),
+        }
+    }
 }
 
 impl<'a> Results<'a> {
@@ -37,13 +61,12 @@ impl<'a> Results<'a> {
             for (node, answer) in &request.nodes {
                 let node = asked.entry(node).or_default();
                 if request.purpose == Purpose::Undo {
-                    node.has_undone = true;
+                    let last = last_step_beside(&playbook.steps, &request.step);
+                    node.has_undone |= !last.is_some_and(|last| node.has_passed(&last));
                     continue;
                 }
-                node.has_answered = answer.status.is_some();
-                if node.steps.last() != Some(&request.step.as_str()) {
-                    node.steps.push(&request.step);
-                }
+                node.steps.pop_if(|(step, _)| *step == request.step);
+                node.steps.push((&request.step, answer));
             }
         }
         let not_undone = report.left.iter().flat_map(|left| &left.nodes).map(|node| &**node);
@@ -62,15 +85,20 @@ impl<'a> Results<'a> {
         if self.report.unknown.contains_key(node) {
             State::Silent.into()
         } else if let Some(reason) = self.report.failed.get(node) {
-            if asked.has_answered { failed(reason) } else { State::Silent.into() }
+            if asked.has_answered() {
+                failed(&asked.message(reason, &self.report.run))
+            } else {
+                State::Silent.into()
+            }
         } else if self.not_undone.contains(node) {
             failed("a step could not be undone")
         } else if self.is_good() || self.complete.contains(node) {
             State::Done.into()
         } else if asked.has_undone {
             failed("its steps were undone, because the run has failed or was stopped")
-        } else if asked.has_answered {
-            NodeResult { state: State::Passed, message: format!("got {}", asked.steps.join(", ")) }
+        } else if asked.has_answered() {
+            let steps: Vec<_> = asked.steps.iter().map(|(step, _)| *step).collect();
+            NodeResult { state: State::Passed, message: format!("steps: {}", steps.join(", ")) }
         } else {
             State::Silent.into()
         }
@@ -125,5 +153,17 @@ fn last_step_for_nodes(steps: &Steps) -> Option<String> {
             Some(format!("{} / {}", step.name, last_step_for_nodes(steps)?))
         }
         Work::Wait(_) => None,
+    })
+}
+
+/// Returns the last step that asks nodes in the list that has a step. Both are named as in reports.
+fn last_step_beside(steps: &Steps, wanted: &str) -> Option<String> {
+    if steps.iter().any(|step| step.name == wanted) {
+        return last_step_for_nodes(steps);
+    }
+    steps.iter().find_map(|step| {
+        let Work::Steps { steps, .. } = &step.work else { return None };
+        let inner = wanted.strip_prefix(&step.name)?.strip_prefix(" / ")?;
+        Some(format!("{} / {}", step.name, last_step_beside(steps, inner)?))
     })
 }
