@@ -13,9 +13,11 @@ use antiphon_core::{Config, NodeSummary, Now, RegionId};
 use antiphon_errors::with_sources;
 use antiphon_host::disk;
 use antiphon_nodes::{NodeCounts, NodeList, NodesQuery, NodesView};
+use antiphon_text::replace_file;
 use antiphon_wire::reach::{NamesPage, NamesQuery};
 use tokio::{
     sync::watch,
+    task::spawn_blocking,
     time::{Instant, Sleep, sleep},
 };
 
@@ -27,6 +29,9 @@ const PAUSE_FACTOR: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// The longest such pause, for example after a disk has hung.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The further pause after writing the file, for each of its nodes: 10 s for 50,000. Each change costs
+/// a whole new file, and in a large region some node changes all the time.
+const PAUSE_PER_NODE: Duration = Duration::from_micros(200);
 /// Longest time between two versions of the file. If nothing has changed, only the time of the last
 /// reading is out of date.
 const WRITE_INTERVAL: Duration = Duration::from_secs(600);
@@ -126,33 +131,37 @@ impl Nodes {
         let mut changes = self.changes();
         while changes.changed().await.is_ok() {
             let begun = Instant::now();
-            self.save().await;
+            let written = self.save().await;
             rest(begun).await;
+            sleep(PAUSE_PER_NODE * u32::try_from(written).unwrap_or(u32::MAX)).await;
         }
     }
 
-    /// Writes the file if the list has changed or if the file is old.
-    pub(crate) async fn save(self: &Arc<Self>) {
+    /// Writes the file if the list has changed or if the file is old. Returns the number of nodes
+    /// that were packed for it.
+    pub(crate) async fn save(self: &Arc<Self>) -> usize {
         let nodes = Arc::clone(self);
-        let saved = tokio::task::spawn_blocking(move || {
-            if let Some(file) = &nodes.file {
-                disk::access(&file.path, || nodes.write(file));
-            }
-        });
-        if let Err(error) = saved.await {
+        let saved = spawn_blocking(move || nodes.file.as_ref().map_or(0, |file| nodes.write(file)));
+        saved.await.unwrap_or_else(|error| {
             tracing::error!(%error, "the task that writes the list of nodes failed");
-        }
+            0
+        })
     }
 
-    fn write(&self, file: &NodesFile) {
+    fn write(&self, file: &NodesFile) -> usize {
         let mut written = file.written.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.clock.now().mono;
         let current = self.page(&NodesQuery { limit: Some(0), ..NodesQuery::default() });
         let is_empty = current.read_secs == 0 && !current.more;
         if is_empty || (current.version == written.version && now < written.at + WRITE_INTERVAL) {
-            return;
+            return 0;
         }
-        let result = file::write(&file.path, &file.region, |query| self.page(query));
+        let packed = file::pack(&file.region, |query| self.page(query));
+        let nodes = packed.as_ref().map_or(0, |packed| packed.nodes);
+        // Packing stays outside `disk::access`, because a slow processor is not a stalled disk.
+        let result = packed.and_then(|packed| {
+            disk::access(&file.path, || replace_file(&file.path, &packed.bytes))
+        });
         if let (Err(error), false) = (&result, written.failed) {
             tracing::warn!(
                 file = %file.path.display(),
@@ -162,6 +171,7 @@ impl Nodes {
             );
         }
         *written = Written { version: current.version, at: now, failed: result.is_err() };
+        nodes
     }
 
     /// Locks the list. Changes go through [`Self::change`].

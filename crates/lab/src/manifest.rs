@@ -122,7 +122,7 @@ impl Manifest {
     /// Writes the file atomically, so that readers never see a part of it.
     pub fn write(&self, dir: &Path) -> io::Result<()> {
         let file = tempfile::NamedTempFile::new_in(dir)?;
-        serde_json::to_writer_pretty(&file, self)?;
+        fs::write(&file, serde_json::to_vec_pretty(self)?)?;
         file.persist(Self::file(dir))?;
         Ok(())
     }

@@ -19,6 +19,8 @@ use serde::{Deserialize, Serialize};
 const FORMAT: &str = "antiphon.nodes-file.v1";
 /// Limit for the size of the unpacked file, in bytes. A full list with long names is smaller.
 const BYTES_MAX: u64 = 512 << 20;
+/// Limit for the size of a line, in bytes. A page of ordinary nodes has about 3 MiB.
+pub(super) const LINE_BYTES_MAX: u64 = 32 << 20;
 
 /// The first line of the file.
 #[derive(Debug, Serialize, Deserialize)]
@@ -36,6 +38,9 @@ pub(super) enum NodesFileError {
     /// A line is not the expected JSON object.
     #[error("line {line} is invalid")]
     Invalid { line: usize, source: serde_json::Error },
+    /// A line exceeds [`LINE_BYTES_MAX`].
+    #[error("line {line} is longer than {} MiB", LINE_BYTES_MAX >> 20)]
+    LineTooLong { line: usize },
     /// Another release wrote the file.
     #[error("expected format {FORMAT}, found {found:?}")]
     UnknownFormat { found: String },
@@ -54,15 +59,21 @@ pub(super) fn read(
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         opened => opened?,
     };
-    let unpacked = GzDecoder::new(BufReader::new(file)).take(BYTES_MAX);
-    for (index, line) in BufReader::new(unpacked).lines().enumerate() {
-        let (line, text) = (index + 1, line?);
+    let mut unpacked = BufReader::new(GzDecoder::new(BufReader::new(file)).take(BYTES_MAX));
+    for line in 1.. {
+        let mut text = Vec::new();
+        if unpacked.by_ref().take(LINE_BYTES_MAX + 1).read_until(b'\n', &mut text)? == 0 {
+            break;
+        }
+        if text.len() as u64 > LINE_BYTES_MAX {
+            return Err(NodesFileError::LineTooLong { line });
+        }
         let invalid = |source| NodesFileError::Invalid { line, source };
-        if index == 0 {
-            let header: Header = serde_json::from_str(&text).map_err(invalid)?;
+        if line == 1 {
+            let header: Header = serde_json::from_slice(&text).map_err(invalid)?;
             header.check(region)?;
         } else {
-            on_page(serde_json::from_str(&text).map_err(invalid)?);
+            on_page(serde_json::from_slice(&text).map_err(invalid)?);
         }
     }
     Ok(())
@@ -80,28 +91,52 @@ impl Header {
     }
 }
 
-/// Replaces the file in one step, so that a crash leaves the old one or the new one.
-pub(super) fn write(
-    path: &Path,
-    region: &RegionId,
-    page: impl Fn(&NodesQuery) -> NodesView,
-) -> io::Result<()> {
-    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    let header = Header { format: FORMAT.to_owned(), region: region.clone() };
-    write_line(&mut packed, &header)?;
-    let mut query = NodesQuery::everything();
-    loop {
-        let view = page(&query);
-        write_line(&mut packed, &view)?;
-        match view.nodes.last() {
-            Some(last) if view.more => query.after = Some(last.name.clone()),
-            Some(_) | None => break,
-        }
-    }
-    antiphon_text::replace_file(path, &packed.finish()?)
+/// The content of the file.
+pub(super) struct Packed {
+    pub(super) bytes: Vec<u8>,
+    /// The number of nodes in it.
+    pub(super) nodes: usize,
 }
 
-fn write_line(packed: &mut impl Write, line: &impl Serialize) -> io::Result<()> {
-    serde_json::to_writer(&mut *packed, line)?;
-    packed.write_all(b"\n")
+/// Returns the content of the file for the list that has these pages.
+pub(super) fn pack(
+    region: &RegionId,
+    page: impl Fn(&NodesQuery) -> NodesView,
+) -> io::Result<Packed> {
+    let mut packer = GzEncoder::new(Vec::new(), Compression::fast());
+    let nodes = write_lines(&mut packer, region, page)?;
+    Ok(Packed { bytes: packer.finish()?, nodes })
+}
+
+/// Writes each line at once, because the compressor clears a buffer of 32 KiB for each write. Returns
+/// the number of nodes.
+pub(super) fn write_lines(
+    output: &mut impl Write,
+    region: &RegionId,
+    page: impl Fn(&NodesQuery) -> NodesView,
+) -> io::Result<usize> {
+    output.write_all(&line_of(&Header { format: FORMAT.to_owned(), region: region.clone() })?)?;
+    let mut query = NodesQuery::everything();
+    let mut nodes = 0;
+    loop {
+        let view = page(&query);
+        let line = line_of(&view)?;
+        // Nodes in many collectives can make a page longer than `read` accepts.
+        if line.len() as u64 > LINE_BYTES_MAX && view.nodes.len() > 1 {
+            query.limit = Some(view.nodes.len() / 2);
+            continue;
+        }
+        output.write_all(&line)?;
+        nodes += view.nodes.len();
+        match view.nodes.last() {
+            Some(last) if view.more => query.after = Some(last.name.clone()),
+            Some(_) | None => return Ok(nodes),
+        }
+    }
+}
+
+fn line_of(content: &impl Serialize) -> io::Result<Vec<u8>> {
+    let mut line = serde_json::to_vec(content)?;
+    line.push(b'\n');
+    Ok(line)
 }

@@ -1,6 +1,6 @@
-use std::io::Write as _;
+use std::io::{self, Write};
 
-use antiphon_nodes::{FoundNode, Reading, ServerGlance};
+use antiphon_nodes::{FoundNode, NodeState, NodeView, Reading, ServerGlance};
 use antiphon_wire::reach::Scope;
 
 use super::*;
@@ -97,4 +97,96 @@ async fn a_file_that_is_not_this_regions_list_is_not_used() {
     std::fs::write(&path, "not compressed").unwrap();
     assert!(read("eu").is_err());
     assert_eq!(open(folder.path(), 1).list().counts(), None);
+}
+
+fn found_many(nodes: &Nodes, count: usize) {
+    let names: Vec<_> = (0..count).map(|number| format!("n{number}.example.net")).collect();
+    found(nodes, &names.iter().map(String::as_str).collect::<Vec<_>>());
+}
+
+/// The lengths of the writes.
+#[derive(Default)]
+struct Writes(Vec<usize>);
+
+impl Write for Writes {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.push(bytes.len());
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn compressor_gets_one_write_for_each_line() {
+    let folder = tempfile::tempdir().unwrap();
+    let nodes = open(folder.path(), 0);
+    found_many(&nodes, 1000);
+    let mut writes = Writes::default();
+
+    let written = file::write_lines(&mut writes, &core_config().region, |query| nodes.page(query));
+
+    assert_eq!((written.unwrap(), writes.0.len()), (1000, 2));
+}
+
+#[test]
+fn page_that_exceeds_a_line_is_written_in_parts() {
+    let line_max = usize::try_from(file::LINE_BYTES_MAX).unwrap();
+    let node = |name: &str| NodeView {
+        name: name.to_owned(),
+        state: NodeState::Connected,
+        collectives: vec!["c".repeat(line_max / 2)],
+        server: String::new(),
+        since_secs: 0,
+        seen_secs: 0,
+        changed_ms: 0,
+        duplicate: false,
+        details: None,
+    };
+    let page = |query: &NodesQuery| {
+        let mut names = ["a", "b"].into_iter().filter(|name| Some(*name) > query.after.as_deref());
+        let nodes = names.by_ref().take(query.limit.unwrap_or(usize::MAX)).map(node).collect();
+        NodesView { nodes, more: names.next().is_some(), ..NodesView::default() }
+    };
+    let mut writes = Writes::default();
+
+    let written = file::write_lines(&mut writes, &core_config().region, page);
+
+    assert_eq!((written.unwrap(), writes.0.len()), (2, 3));
+    assert!(writes.0.iter().all(|bytes| *bytes <= line_max), "{:?}", writes.0);
+}
+
+#[test]
+fn overlong_line_is_refused() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut packed = flate2::write::GzEncoder::new(&file, flate2::Compression::none());
+    packed.write_all(&vec![b' '; usize::try_from(file::LINE_BYTES_MAX).unwrap() + 1]).unwrap();
+    packed.finish().unwrap();
+
+    let error = file::read(file.path(), &core_config().region, drop).unwrap_err();
+
+    assert_eq!(error.to_string(), "line 1 is longer than 32 MiB");
+}
+
+#[tokio::test(start_paused = true)]
+async fn changes_of_a_large_list_are_saved_together() {
+    let folder = tempfile::tempdir().unwrap();
+    let nodes = open(folder.path(), 0);
+    found_many(&nodes, 5000);
+    let saving = tokio::spawn(Arc::clone(&nodes).keep_saved());
+    let saved = || nodes.file.as_ref().unwrap().written.lock().unwrap().version;
+    let mut versions = std::collections::BTreeSet::new();
+
+    for number in 0..15 {
+        nodes.change(|list, now| list.on_shutdown(&format!("n{number}.example.net"), now));
+        sleep(Duration::from_millis(100)).await;
+        versions.insert(saved());
+    }
+    sleep(Duration::from_secs(1)).await;
+
+    assert_eq!(versions.len(), 2, "one file in each second");
+    assert_eq!(saved(), nodes.page(&NodesQuery::default()).version, "no change is left out");
+    saving.abort();
 }
