@@ -8,6 +8,7 @@ mod handover;
 mod line;
 mod program;
 mod search;
+mod temporary;
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -128,7 +129,7 @@ fn broadcast(job: &Job<'_>, profile: Profile, choria: &Choria) -> Result<ExitCod
     let messages = rustix::io::dup(io::stderr()).ok();
     let Found { discovery, completeness } = job.find(profile)?;
     let arguments = discovery.arguments(line, choria, messages)?;
-    let command = choria.command(&arguments.words).with_temporary_folder();
+    let command = choria.command(&arguments.words).with_temporary_folder()?;
     if line.verb == Verb::Discover && completeness.is_err() {
         return command.run_beside(|| completeness);
     }
@@ -182,5 +183,5 @@ fn piped_results() -> Result<Option<File>, LinkError> {
     }
     let text = String::from_utf8_lossy(&bytes);
     let is_object = text.trim_start().starts_with('{') && text.trim_end().ends_with('}');
-    is_object.then(|| program::unnamed_file(&bytes)).transpose()
+    is_object.then(|| temporary::unnamed_file(&bytes)).transpose()
 }

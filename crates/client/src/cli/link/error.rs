@@ -22,8 +22,10 @@ pub(super) enum LinkError {
     Arguments { file: String, source: io::Error },
     #[error("cannot read standard input")]
     Input(#[source] io::Error),
-    #[error("cannot write a temporary file for Choria's program; check TMPDIR")]
-    TemporaryFile(#[source] io::Error),
+    #[error(
+        "cannot write a temporary file for Choria's program in any of {tried}; set TMPDIR to a writable directory"
+    )]
+    TemporaryFile { tried: String },
     #[error("cannot hand the nodes to Choria's program")]
     Handover(#[source] io::Error),
     #[error("cannot write {}", path.display())]

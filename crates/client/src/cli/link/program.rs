@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::{self, Read as _, Seek as _, Write as _};
+use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -12,9 +12,7 @@ use rustix::fs::{Access, access};
 
 use super::LINK_NAME;
 use super::error::LinkError;
-
-/// The folder for temporary files if `TMPDIR` names none that can be used.
-const TEMPORARY_DEFAULT: &str = "/tmp";
+use super::temporary;
 
 /// The number of bytes of a script that are inspected.
 const SCRIPT_BYTES_MAX: u64 = 1 << 16;
@@ -71,11 +69,12 @@ impl Invocation {
     }
 
     /// Corrects `TMPDIR`. Choria needs it only for an external discovery, and only an absolute path works.
-    pub(super) fn with_temporary_folder(mut self) -> Self {
-        if std::env::var_os("TMPDIR").is_some() {
-            self.0.env("TMPDIR", temporary_folder());
+    pub(super) fn with_temporary_folder(mut self) -> Result<Self, LinkError> {
+        let folder = temporary::folder()?;
+        if folder != std::env::temp_dir() {
+            self.0.env("TMPDIR", folder);
         }
-        self
+        Ok(self)
     }
 
     /// Runs the program in place of this process. Returns only if that fails.
@@ -103,23 +102,6 @@ impl Invocation {
         }
         LinkError::Exec { program: self.0.get_program().into(), source }
     }
-}
-
-/// Returns a file with this content. It has no name, so it needs no removal.
-pub(super) fn unnamed_file(content: &[u8]) -> Result<File, LinkError> {
-    let write = || -> io::Result<File> {
-        let mut file = tempfile::tempfile_in(temporary_folder())?;
-        file.write_all(content)?;
-        file.rewind()?;
-        Ok(file)
-    };
-    write().map_err(LinkError::TemporaryFile)
-}
-
-fn temporary_folder() -> PathBuf {
-    let folder = std::path::absolute(std::env::temp_dir()).ok();
-    let is_usable = |folder: &PathBuf| folder.is_dir() && access(folder, Access::WRITE_OK).is_ok();
-    folder.filter(is_usable).unwrap_or_else(|| TEMPORARY_DEFAULT.into())
 }
 
 /// Returns true for this program, and for links to other installations, which would run this one again.
