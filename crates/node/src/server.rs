@@ -69,6 +69,16 @@ pub enum StartError {
         /// The error.
         source: antiphon_identity::v1::KeyError,
     },
+    /// The node's certificate, which its registration messages contain, cannot be read.
+    #[error("{identity}: broker.tls.certificate: cannot read {}", file.display())]
+    Certificate {
+        /// The node.
+        identity: String,
+        /// The file.
+        file: PathBuf,
+        /// The error.
+        source: std::io::Error,
+    },
     /// The node's own token cannot be used.
     #[error("{identity}: security.v2.token: {detail}")]
     Token {

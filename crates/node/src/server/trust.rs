@@ -88,9 +88,13 @@ pub(super) fn request_signer(
     let identity = || config.identity.to_string();
     let key = SigningKey::from_file(key)
         .map_err(|source| StartError::SigningKey { identity: identity(), source })?;
-    let Ok(pubcert) = std::fs::read_to_string(certificate) else {
-        return Ok(Some(RequestSigner::Unsigned));
-    };
+    let pem = std::fs::read(certificate).map_err(|source| StartError::Certificate {
+        identity: identity(),
+        file: certificate.clone(),
+        source,
+    })?;
+    // The text around the certificate may have any encoding.
+    let pubcert = String::from_utf8_lossy(&pem).into_owned();
     Ok(Some(RequestSigner::X509 { key: Box::new(key), pubcert }))
 }
 

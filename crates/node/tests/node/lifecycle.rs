@@ -65,6 +65,22 @@ async fn registration_is_a_request_of_the_recorded_form() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn registration_is_signed_although_the_certificate_file_is_not_utf8() {
+    let server = NatsServer::start(&[N1, CLIENT]).await;
+    let file = server.file(&format!("{N1}.pem"));
+    let pem = std::fs::read(&file).unwrap();
+    std::fs::write(&file, [b"subject=O = Caf\xe9\n", pem.as_slice()].concat()).unwrap();
+    let mut client = Client::connect(&server, &["mcollective.broadcast.agent.registration"]).await;
+
+    let node = TestNode::start(write_config(&server, REGISTRATION), Caller::AT_MS).await;
+
+    let request = client.next().await.transport().request().unwrap();
+    let Credentials::X509 { pubcert } = request.proof.credentials else { panic!("v1") };
+    assert!(pubcert.contains("BEGIN CERTIFICATE"), "{pubcert}");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_is_told_to_stop_finishes_what_runs() {
     let more = "agents.shell = true\nauthorization.enabled = false";
     let server = NatsServer::start(&[N1, CLIENT]).await;
