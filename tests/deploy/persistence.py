@@ -43,3 +43,21 @@ def warning_problems() -> Iterator[str]:
         notes = chart.helm("install", "antiphon", chart.CHART, "-f", VALUES, "--dry-run=client", *options)
         if ("WARNING: the audit log" in notes) != warns:
             yield f"{options}: expected {'a' if warns else 'no'} warning"
+
+
+def loss_problems() -> Iterator[str]:
+    """Checks that the notes name what a restart loses exactly if no volume and no other gateway keeps it."""
+    one = "--set=replicas=1"
+    mount = '--set-json=extraVolumeMounts=[{"name": "own", "mountPath": "/var/lib/antiphon"}]'
+    cases: list[tuple[list[str], bool]] = [
+        ([one], False),
+        ([OFF], False),
+        ([OFF, one], True),
+        ([OFF, "--set=stopped=1"], True),
+        ([OFF, one, mount, '--set-json=extraVolumes=[{"name": "own", "hostPath": {"path": "/state"}}]'], False),
+        ([OFF, one, mount, '--set-json=extraVolumes=[{"name": "own", "emptyDir": {}}]'], True),
+    ]
+    for options, loses in cases:
+        notes = chart.helm("install", "antiphon", chart.CHART, "-f", VALUES, "--dry-run=client", *options)
+        if ("loses the names of the nodes that are off" in notes) != loses:
+            yield f"{options}: expected {'a' if loses else 'no'} note"

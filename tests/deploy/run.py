@@ -205,6 +205,7 @@ def main():
     check("stopping a gateway restarts no other", stopped_problems())
     check("persistence gives each pod a claim", persistence.claim_problems())
     check("the notes warn of an audit log that would not last", persistence.warning_problems())
+    check("the notes name what a lone gateway loses at a restart", persistence.loss_problems())
     check("a list of regions reaches the gateways", region_list_problems(authority))
     for what, problems in address.TESTS.items():
         check(what, problems(ANTIPHON))

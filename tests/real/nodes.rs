@@ -81,6 +81,33 @@ async fn missing_nodes_are_named_and_remembered_while_all_gateways_restart() {
     until(&fabric, &options, &missing).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn missing_node_is_remembered_while_gateways_without_files_are_replaced_in_turn() {
+    let mut fabric = Fabric::up(|options| {
+        options.regions = 2;
+        options.nodes = 1;
+        options.gateway_settings = toml::from_str("[hints]\npoll = '1s'").unwrap();
+    })
+    .await;
+    let (off, options) = ("n1.eu.example.net", ["--region", "eu"]);
+    until(&fabric, &options, &[(off, "connected")]).await;
+    fabric.lab.region("eu").unwrap().nodes()[0].process().terminate();
+    until(&fabric, &options, &[(off, "left")]).await;
+
+    for name in ["eu-2", "eu-1", "eu-2", "eu-1"] {
+        let file = fabric.lab.dir().join(format!("eu/{name}.nodes"));
+        let gateway = fabric.lab.gateway_mut(name).unwrap();
+        gateway.process().terminate();
+        assert!(gateway.process_mut().end(PATIENCE).await.is_some(), "{name} does not stop");
+        std::fs::remove_file(file).unwrap();
+        gateway.start().await.unwrap();
+        gateway.ready().await.unwrap();
+    }
+
+    fabric.whole().await;
+    until(&fabric, &options, &[(off, "left")]).await;
+}
+
 /// Starts another machine in region `eu`, with the settings of the node there and this name.
 fn start_machine(fabric: &Fabric, file: &str, name: &str) -> Child {
     let folder = fabric.lab.dir().join("eu/nodes");

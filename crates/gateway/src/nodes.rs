@@ -2,6 +2,7 @@
 //! the region restart. The decisions are in `antiphon-nodes`.
 
 mod file;
+mod first_copy;
 
 use std::{
     path::{Path, PathBuf},
@@ -9,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::{Config, NodeSummary, Now, RegionId};
+use antiphon_core::{Config, GatewayId, NodeSummary, Now, RegionId, Snapshot};
 use antiphon_errors::with_sources;
 use antiphon_host::disk;
 use antiphon_nodes::{NodeCounts, NodeList, NodesQuery, NodesView};
@@ -21,7 +22,10 @@ use tokio::{
     time::{Instant, Sleep, sleep},
 };
 
+use self::first_copy::FirstCopy;
 use crate::clock::Clock;
+
+pub(crate) use first_copy::{Copied, reachable_siblings};
 
 /// The pause after work on the whole list, as a multiple of its duration.
 const PAUSE_FACTOR: u32 = 10;
@@ -42,6 +46,7 @@ pub(crate) struct Nodes {
     clock: Clock,
     list: Mutex<NodeList>,
     file: Option<NodesFile>,
+    first_copy: Mutex<FirstCopy>,
     /// See [`NodeList::revision`].
     revision: watch::Sender<u64>,
 }
@@ -70,22 +75,47 @@ impl Nodes {
     /// Creates the list, with the content of its file in this folder. Without a folder, the list is
     /// only kept in memory.
     pub(crate) fn open(clock: Clock, folder: Option<&Path>, config: &Config) -> Self {
-        let mut list = NodeList::new(config.gateway.clone(), config.hints.poll, clock.now());
-        let file = folder.map(|folder| NodesFile {
+        let mut nodes = Self::unused(clock, config);
+        nodes.file = folder.map(|folder| NodesFile {
             path: folder.join(format!("{}.nodes", config.gateway)),
             region: config.region.clone(),
             written: Mutex::default(),
         });
-        if let Some(NodesFile { path, region, .. }) = &file
-            && let Err(error) = file::read(path, region, |nodes| list.restore(nodes, clock.now()))
-        {
-            tracing::warn!(
-                file = %path.display(),
-                error = with_sources(&error),
-                "cannot read the saved list of nodes: nodes that have left may be missing from it"
-            );
+        if !nodes.file.as_ref().is_some_and(|file| file.restore(&mut nodes.list(), clock)) {
+            *nodes.first_copy() = FirstCopy::begin(clock.now().mono);
         }
-        Self { clock, list: Mutex::new(list), file, revision: watch::Sender::default() }
+        nodes
+    }
+
+    /// Creates the list of a gateway without monitors, which stays empty.
+    pub(crate) fn unused(clock: Clock, config: &Config) -> Self {
+        let list = NodeList::new(config.gateway.clone(), config.hints.poll, clock.now());
+        Self {
+            clock,
+            list: Mutex::new(list),
+            file: None,
+            first_copy: Mutex::default(),
+            revision: watch::Sender::default(),
+        }
+    }
+
+    /// Returns true if the gateway has just started, and has neither a stored list nor a copy.
+    pub(crate) fn lacks_first_copy(&self) -> bool {
+        self.first_copy().is_pending(self.clock.now().mono)
+    }
+
+    /// Notes the end of a whole copy.
+    pub(crate) fn on_copied(&self, sibling: &GatewayId, copied: Copied) {
+        self.first_copy().on_copied(sibling, copied);
+    }
+
+    /// See [`FirstCopy::delays_readiness`].
+    pub(crate) fn delays_readiness(&self, core: &Snapshot) -> bool {
+        self.first_copy().delays_readiness(core, self.clock.now().mono)
+    }
+
+    fn first_copy(&self) -> MutexGuard<'_, FirstCopy> {
+        self.first_copy.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Changes the list, and wakes the tasks that follow it.
@@ -177,6 +207,25 @@ impl Nodes {
     /// Locks the list. Changes go through [`Self::change`].
     pub(crate) fn list(&self) -> MutexGuard<'_, NodeList> {
         self.list.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl NodesFile {
+    /// Adds the content of the file to a list. Returns true if the file exists, and was read whole.
+    fn restore(&self, list: &mut NodeList, clock: Clock) -> bool {
+        let mut has_page = false;
+        let read = file::read(&self.path, &self.region, |page| {
+            has_page = true;
+            list.restore(page, clock.now());
+        });
+        if let Err(error) = &read {
+            tracing::warn!(
+                file = %self.path.display(),
+                error = with_sources(error),
+                "cannot read the saved list of nodes: nodes that have left may be missing from it"
+            );
+        }
+        has_page && read.is_ok()
     }
 }
 

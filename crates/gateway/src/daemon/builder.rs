@@ -110,6 +110,7 @@ impl Builder {
         shell.start_verifying();
         shell.configure_buckets();
         let links = shell.links.clone();
+        let nodes = Arc::clone(&shell.nodes);
         self.spawn_for_shell("signatures", shell.renew_orders(handle.clone()));
         self.spawn_fallible(SHELL, shell.run());
         let policies = Policies::new(self.config.policy.clone(), handle.clone());
@@ -131,7 +132,7 @@ impl Builder {
         self.spawn_for_shell("reload", reloader.run(reload_orders));
         self.spawn("admin", admin::serve(admin, service, self.cancelled.clone()));
         if let Some(listener) = http {
-            let pages = Pages { shell: handle.clone(), metrics };
+            let pages = Pages { shell: handle.clone(), metrics, nodes };
             self.spawn("http", http::serve(listener, pages, self.cancelled.clone()));
         }
         Daemon {
@@ -172,8 +173,11 @@ impl Builder {
         self.spawn_for_shell("verifier", verifier.run());
         let (expected, storing) = ExpectedStorage::open(state.as_deref(), &self.config);
         self.spawn_for_shell("expected", storing);
-        let state = state.filter(|_| monitors.is_some());
-        let nodes = Arc::new(Nodes::open(self.clock, state.as_deref(), &self.config));
+        let nodes = Arc::new(if monitors.is_some() {
+            Nodes::open(self.clock, state.as_deref(), &self.config)
+        } else {
+            Nodes::unused(self.clock, &self.config)
+        });
         let interest = monitors.map(|monitors| {
             let (interest, reader, events) = interest(monitors, Arc::clone(&nodes));
             self.spawn_for_shell("interest", reader.run());

@@ -190,3 +190,19 @@ async fn changes_of_a_large_list_are_saved_together() {
     assert_eq!(saved(), nodes.page(&NodesQuery::default()).version, "no change is left out");
     saving.abort();
 }
+
+#[tokio::test]
+async fn first_copy_is_awaited_only_without_a_stored_list() {
+    let folder = tempfile::tempdir().unwrap();
+    let nodes = open(folder.path(), 0);
+    assert!(nodes.lacks_first_copy());
+    found(&nodes, &["a"]);
+    assert!(nodes.lacks_first_copy(), "a reading does not show the nodes that are off");
+
+    nodes.save().await;
+    assert!(!open(folder.path(), 1).lacks_first_copy());
+
+    std::fs::write(folder.path().join("eu-1.nodes"), "damaged").unwrap();
+    assert!(open(folder.path(), 2).lacks_first_copy());
+    assert!(!Nodes::unused(Clock::system(), &core_config()).lacks_first_copy());
+}

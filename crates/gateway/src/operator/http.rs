@@ -20,6 +20,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    nodes::Nodes,
     operator::metrics::Metrics,
     shell::{BEACON_PREFIX, ShellHandle},
 };
@@ -51,6 +52,7 @@ pub struct HttpError {
 pub(crate) struct Pages {
     pub(crate) shell: ShellHandle,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) nodes: Arc<Nodes>,
 }
 
 /// Starts to listen.
@@ -116,17 +118,23 @@ impl Pages {
         };
         match path {
             "/metrics" => page(StatusCode::OK, OPEN_METRICS, self.metrics.text(&report)),
-            "/readyz" => ready(&report),
+            "/readyz" => ready(&report, &self.nodes),
             _ => page(StatusCode::OK, TEXT, "alive\n"),
         }
     }
 }
 
-/// Returns status 200 while the gateway is in its region's queue groups and the broker allows all
-/// subscriptions that it needs there. The lines after the first are details for people.
-fn ready(report: &Report) -> Response<Full<Bytes>> {
+/// Returns status 200 while the gateway is in its region's queue groups, the broker allows all
+/// subscriptions that it needs there, and its siblings may stop without a loss to the list of nodes.
+/// The lines after the first are details for people.
+fn ready(report: &Report, nodes: &Nodes) -> Response<Full<Bytes>> {
     let detail = certificates(report);
-    match why_not_ready(report) {
+    let lacks_list = || {
+        nodes
+            .delays_readiness(&report.core)
+            .then_some("waiting for the list of nodes of another gateway of the region")
+    };
+    match why_not_ready(report).or_else(lacks_list) {
         None => page(StatusCode::OK, TEXT, format!("ready\n{detail}")),
         Some(why) => page(StatusCode::SERVICE_UNAVAILABLE, TEXT, format!("{why}\n{detail}")),
     }

@@ -33,23 +33,35 @@ true
         storage: {{ .Values.persistence.size | default "2Gi" | quote }}
 {{- end -}}
 
-{{/* Returns the file of the audit log if it is not on a volume that outlasts the pod. */}}
-{{- define "antiphon.transientAuditLog" -}}
-{{- $file := dig "audit" "file" "" .Values.config | default "" -}}
+{{/* Returns "true" if `file` is on a volume that outlasts the pod. */}}
+{{- define "antiphon.lasts" -}}
 {{- $folders := list -}}
-{{- if include "antiphon.persists" . -}}
+{{- if include "antiphon.persists" .root -}}
 {{- $folders = list "/var/lib/antiphon" "/var/log/antiphon" -}}
 {{- end -}}
-{{- range $mount := .Values.extraVolumeMounts -}}
+{{- range $mount := .root.Values.extraVolumeMounts -}}
 {{- $folders = without $folders (clean $mount.mountPath) -}}
-{{- range $.Values.extraVolumes -}}
+{{- range $.root.Values.extraVolumes -}}
 {{- if and (eq .name $mount.name) (not (or (hasKey . "emptyDir") (hasKey . "ephemeral"))) -}}
 {{- $folders = append $folders (clean $mount.mountPath) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
+{{- $lasts := "" -}}
 {{- range $folders -}}
-{{- if hasPrefix (printf "%s/" .) (clean $file) }}{{ $file = "" }}{{ end -}}
+{{- if hasPrefix (printf "%s/" .) (clean $.file) }}{{ $lasts = "true" }}{{ end -}}
 {{- end -}}
-{{- $file -}}
+{{- $lasts -}}
+{{- end -}}
+
+{{/* Returns the file of the audit log if it ends with the pod. */}}
+{{- define "antiphon.transientAuditLog" -}}
+{{- $file := dig "audit" "file" "" .Values.config | default "" -}}
+{{- if not (include "antiphon.lasts" (dict "root" . "file" $file)) }}{{ $file }}{{ end -}}
+{{- end -}}
+
+{{/* Returns "true" if the region has one gateway, whose state ends with its pod. */}}
+{{- define "antiphon.losesState" -}}
+{{- $running := sub (int .Values.replicas) (int .Values.stopped) -}}
+{{- if and (eq $running 1) (not (include "antiphon.lasts" (dict "root" . "file" "/var/lib/antiphon/state"))) }}true{{ end -}}
 {{- end -}}

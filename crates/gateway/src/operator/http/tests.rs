@@ -3,7 +3,10 @@ use antiphon_core::GatewayState;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
-use crate::testing::{report, shell_with};
+use crate::{
+    clock::Clock,
+    testing::{core_config, report, shell_with},
+};
 
 /// Returns the status line and the body of an answer.
 async fn get(report: Report, path: &str) -> (String, String) {
@@ -13,7 +16,8 @@ async fn get(report: Report, path: &str) -> (String, String) {
 async fn ask(shell: ShellHandle, request: &str) -> (String, String) {
     let listener = bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
     let address = listener.local_addr().unwrap();
-    let pages = Pages { shell, metrics: Arc::new(Metrics::new()) };
+    let nodes = Arc::new(Nodes::open(Clock::system(), None, &core_config()));
+    let pages = Pages { shell, metrics: Arc::new(Metrics::new()), nodes };
     let cancelled = CancellationToken::new();
     let server = tokio::spawn(serve(listener, pages, cancelled.clone()));
     let mut stream = TcpStream::connect(address).await.unwrap();
@@ -57,6 +61,15 @@ async fn ready_is_reported_only_while_joined() {
     draining.core.state = GatewayState::Draining;
     let why = get(draining, "/readyz").await.1;
     assert!(why.starts_with("draining: the gateway is leaving the fabric\n"), "{why}");
+}
+
+#[tokio::test]
+async fn ready_waits_for_the_list_of_a_sibling() {
+    let mut joined = report();
+    joined.core.joined = true;
+    joined.core.siblings = vec!["eu-2".parse().unwrap()];
+    let (status, why) = get(joined, "/readyz").await;
+    assert!(status.contains("503") && why.starts_with("waiting for the list of nodes"), "{why}");
 }
 
 #[tokio::test]
