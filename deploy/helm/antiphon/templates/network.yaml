@@ -11,7 +11,7 @@
 {{- $brokerPorts = append $brokerPorts (include "antiphon.urlPort" (dict "url" . "default" $default)) -}}
 {{- end -}}
 {{- $linkPorts := list (toString .Values.link.port) (toString .Values.exposure.port) -}}
-{{- range concat $settings.link.seeds (values $settings.link.dial) -}}
+{{- range concat ($settings.link.seeds | default list) (values $settings.link.dial) -}}
 {{- $linkPorts = append $linkPorts (regexFind "[0-9]+$" .) -}}
 {{- end -}}
 {{- /* Gossip names more gateways than the seeds do, and regions usually choose the same node ports. */ -}}
