@@ -18,6 +18,8 @@ use antiphon_lab::{
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::Peer;
+
 /// The time limit for each operation of the lab.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -66,7 +68,8 @@ impl Fabric {
         }
     }
 
-    /// Waits until every gateway of one region would send registration data to another.
+    /// Waits until every gateway of one region would send registration data to another, and has a
+    /// route for it.
     ///
     /// # Panics
     /// If that takes too long.
@@ -79,7 +82,8 @@ impl Fabric {
                 let value: Value = serde_json::from_slice(&output.stdout).ok()?;
                 let regions = value["candidates"].as_array()?;
                 let wanted = regions.iter().find(|one| one["region"] == to)?;
-                (wanted["asked"] == true).then_some(())
+                // A region that cannot be reached is asked too, and its events are then dropped.
+                (wanted["asked"] == true && wanted["way"]["next"] == "hop").then_some(())
             });
             assert!(sends.await.is_some(), "{} sends no events to {to}", gateway.name());
         }
@@ -104,6 +108,30 @@ impl Fabric {
             }
         }
         sum
+    }
+
+    /// Returns the evidence that shows whether the messages that a peer misses were late, dropped or lost.
+    pub async fn explain_loss(&self, receiver: &mut Peer) -> String {
+        let late = receiver.barrier().await.len();
+        let mut parts =
+            vec![format!("{late} came late; the receiver's troubles: {:?}", receiver.troubles())];
+        let lab = self.lab.dir().display().to_string();
+        for command in ["drops", "requests"] {
+            let output = run(&[command, "--all-gateways", "--lab", &lab]).await;
+            parts.push(
+                String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+            );
+        }
+        // A broker that disconnects the receiver discards messages that count as delivered.
+        for monitor in self.lab.regions().iter().flat_map(|region| region.broker().monitors()) {
+            if let Ok(address) = monitor.replace("http://localhost", "127.0.0.1").parse() {
+                parts
+                    .extend(http::get(address, "/connz?state=all").await.map(|answer| answer.body));
+            }
+        }
+        let logs = self.gateways().map(|gateway| gateway.process().log());
+        parts.extend(logs.filter_map(|log| std::fs::read_to_string(log).ok()));
+        parts.join("\n")
     }
 
     /// Returns all gateways.

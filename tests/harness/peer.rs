@@ -5,7 +5,7 @@ use std::{
     collections::BTreeMap,
     future::poll_fn,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     task::Poll,
@@ -30,14 +30,18 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// The most unread messages of one subscription. Beyond it, async-nats drops messages, and the test
 /// fails.
 const UNREAD_MAX: usize = 1 << 20;
+/// The most troubles that a peer keeps. It leaves out later ones.
+const TROUBLES_MAX: usize = 100;
 
 /// A client or node that sends and receives raw messages. Messages keep their order only within one
-/// subscription.
+/// subscription. It reconnects, and prints why, so that the output of a failed test shows that.
 pub struct Peer {
     client: Client,
     subscriptions: Vec<Subscriber>,
     /// True once async-nats has dropped a message.
     lagged: Arc<AtomicBool>,
+    /// See [`Self::troubles`].
+    troubles: Arc<Mutex<Vec<String>>>,
 }
 
 /// A message that a [`Peer`] received.
@@ -58,6 +62,8 @@ impl Peer {
         let urls = lab.region(region).expect("a region of that name").broker().urls();
         let lagged = Arc::new(AtomicBool::new(false));
         let flag = Arc::clone(&lagged);
+        let troubles = Arc::<Mutex<Vec<String>>>::default();
+        let (noted, place) = (Arc::clone(&troubles), region.to_owned());
         let options = ConnectOptions::new()
             .name("test")
             .add_root_certificates(files.ca.clone())
@@ -69,12 +75,22 @@ impl Peer {
             .custom_inbox_prefix("barrier")
             .event_callback(move |event| {
                 flag.fetch_or(matches!(event, Event::SlowConsumer(_)), Ordering::Relaxed);
+                note_trouble(&noted, &place, &event);
                 std::future::ready(())
             });
         let client = Box::pin(options.connect(urls)).await.expect("valid settings");
-        let mut peer = Self { client, subscriptions: Vec::new(), lagged };
+        let mut peer = Self { client, subscriptions: Vec::new(), lagged, troubles };
         peer.barrier().await;
         peer
+    }
+
+    /// Returns the losses of the connection and the errors so far. Messages may be missing after each.
+    ///
+    /// # Panics
+    /// Never: nothing panics while it holds the lock.
+    #[must_use]
+    pub fn troubles(&self) -> Vec<String> {
+        self.troubles.lock().expect("no panic while locked").clone()
     }
 
     /// Returns the JetStream of its broker.
@@ -164,6 +180,15 @@ impl Peer {
             headers.extend(values.iter().map(|value| (name.to_string(), value.to_string())));
         }
         Some(Received { subject: message.subject.to_string(), headers, payload: message.payload })
+    }
+}
+
+fn note_trouble(troubles: &Mutex<Vec<String>>, region: &str, event: &Event) {
+    let mut troubles = troubles.lock().expect("no panic while locked");
+    let is_trouble = !matches!(event, Event::Connected | Event::Draining | Event::Closed);
+    if is_trouble && troubles.len() < TROUBLES_MAX {
+        eprintln!("the test's connection to the broker of {region}: {event}");
+        troubles.push(event.to_string());
     }
 }
 

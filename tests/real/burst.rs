@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use antiphon_lab::http;
-use antiphon_tests::{Caller, Fabric, Peer, pong, run};
+use antiphon_lab::wait;
+use antiphon_tests::{Caller, Fabric, Peer, pong};
 use tokio::time::Instant;
 
 /// Sends one request, to which the other region sends `count` answers at once.
@@ -25,26 +25,8 @@ async fn burst(fabric: &Fabric, number: u64, count: usize) {
     });
     let answers = client.answers(count, Duration::from_secs(60)).await;
     answering.await.unwrap();
-    assert_eq!(answers.len(), count, "{}", explain_loss(fabric, &mut client).await);
+    assert_eq!(answers.len(), count, "{}", fabric.explain_loss(&mut client).await);
     assert!(answers.values().all(|copies| *copies == 1), "each once");
-}
-
-/// Returns the evidence that shows whether missing answers were late, dropped or lost.
-async fn explain_loss(fabric: &Fabric, client: &mut Peer) -> String {
-    let mut parts = vec![format!("{} answers came late", client.barrier().await.len())];
-    let lab = fabric.lab.dir().display().to_string();
-    for command in ["drops", "requests"] {
-        let output = run(&[command, "--all-gateways", "--lab", &lab]).await;
-        parts.push(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned());
-    }
-    // A broker that disconnects the client discards answers that count as delivered.
-    for monitor in fabric.lab.region("eu").unwrap().broker().monitors() {
-        let address = monitor.replace("http://localhost", "127.0.0.1").parse().unwrap();
-        parts.extend(http::get(address, "/connz?state=all").await.map(|answer| answer.body));
-    }
-    let logs = fabric.gateways().map(|gateway| gateway.process().log());
-    parts.extend(logs.map(|log| std::fs::read_to_string(log).unwrap()));
-    parts.join("\n")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -62,4 +44,20 @@ async fn a_burst_of_replies_arrives_whole() {
     burst(&fabric, 1, 2_000).await;
     burst(&fabric, 2, 20_000).await;
     fabric.conserved().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn peer_reports_a_lost_connection() {
+    let mut fabric = Fabric::up(|options| {
+        options.regions = 2;
+        options.gateways = 1;
+        options.nodes = 0;
+    })
+    .await;
+    let peer = Peer::connect(&fabric.lab, "eu").await;
+
+    fabric.lab.region_mut("eu").unwrap().broker_mut().servers_mut()[0].process_mut().kill();
+
+    let is_reported = async || peer.troubles().contains(&"disconnected".to_owned()).then_some(());
+    assert!(wait::until(Duration::from_secs(30), is_reported).await.is_some());
 }

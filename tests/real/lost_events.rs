@@ -96,7 +96,7 @@ async fn the_next_registration_replaces_what_an_unreachable_region_missed() {
     register(&mut nodes, NODES, "x").await;
 
     let arrived = heard(&mut centre, NODES).await;
-    assert_eq!(arrived.len(), NODES);
+    assert_eq!(arrived.len(), NODES, "{}", fabric.explain_loss(&mut centre).await);
     assert!(arrived.values().all(|copies| copies.len() == 1), "each once");
     let seen = requests.end().await;
     let (ap, eu) = (fabric.nodes_of("ap"), fabric.nodes_of("eu"));
