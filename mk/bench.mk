@@ -53,6 +53,9 @@ bench-missed: ## measure: Measure what the names of missed nodes cost, and a sea
 	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/missed.py --nats-server "$$NATS_SERVER" \
 	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)"
 
+bench-broker: ## measure: Measure what 10,000 nodes and two stopped gateways cost a broker (needs 5 GiB)
+	$(WITH_NATS) && python3 -B bench/broker.py --nats-server "$$NATS_SERVER"
+
 bench-state: ## measure: Measure one gateway as nodes, regions, collectives and identities grow
 	$(CARGO) build --locked --release $(PROGRAMS) --bin bench-growth && target/release/bench-growth $(GROWTH_FLAGS)
 

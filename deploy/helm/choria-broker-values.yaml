@@ -8,9 +8,9 @@
 # Gateways then connect to nats://broker-broker-ss:4222, and read the lists of nodes from
 # http://broker-broker-0.broker-broker-ss:8080 and the two other pods.
 #
-# Choria's chart sets neither max_pending nor ping_interval. With its 64 MB for each connection, allow
-# a broker 3.3 GiB of memory for two gateways (docs/reference/broker.md#memory). A frozen gateway keeps
-# its share of the queue group for six to eight minutes.
+# Choria's chart sets neither max_pending nor ping_interval. With its 64 MB for each connection, and without
+# GOMEMLIMIT, allow a broker 5.2 GiB of memory for two gateways and 10,000 nodes (docs/reference/broker.md#memory).
+# A frozen gateway keeps its share of the queue group for six to eight minutes.
 broker:
   clusterSize: 3
   certManagerIssuer: choria-ca

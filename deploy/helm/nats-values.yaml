@@ -27,7 +27,7 @@ config:
     enabled: true                         # broker.monitors of the gateways; plain HTTP, keep it inside the cluster
     port: 8222
   merge:
-    max_pending: 268435456                # for each of a gateway's nine connections
+    max_pending: 134217728                # for each of a gateway's nine connections
     ping_interval: 5s                     # a frozen gateway keeps its share of the queue group until it misses its pings
     ping_max: 2
 tlsCA:
@@ -43,7 +43,14 @@ podTemplate:
       maxSkew: 1
       whenUnsatisfiable: ScheduleAnyway
 container:
+  env:
+    GOMEMLIMIT:                           # 90 % of the limit below, also if you change that
+      $tplYaml: >-
+        {{- $limit := toString .Values.container.merge.resources.limits.memory }}
+        {{- $unit := regexFind "[A-Za-z]*$" $limit }}
+        {{- $bytes := get (dict "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776) $unit }}
+        {{- divf (mulf (trimSuffix $unit $limit) ($bytes | default 1) 0.9) 1048576 | int64 }}MiB
   merge:
     resources:
       requests: {cpu: 250m, memory: 256Mi}
-      limits: {memory: 10Gi}              # 1Gi, plus 18 times max_pending for each of two gateways
+      limits: {memory: 4Gi}               # for two gateways and 10,000 nodes (docs/reference/broker.md#memory)

@@ -1,31 +1,60 @@
 """The memory limits of brokers follow the rule in docs/reference/broker.md."""
 
 import re
+import tempfile
 from collections.abc import Iterator
+from pathlib import Path
 
 import chart
+import page
 import yaml
 from peers import notes
 
+OWN_BROKER = "--set=broker.enabled=true,broker.choriaRelease="
+LIMIT = "broker.resources.limits.memory"
 
-def warning_problems(values: str, expected: list[str]) -> Iterator[str]:
-    text = notes("--set=broker.enabled=true,broker.choriaRelease=", f"--set={values}")
-    if (found := re.findall(r"a broker may need (\w+)", text)) != expected:
-        yield f"the notes ask for {found}"
+
+def notes_problems(values: str, expected: list[str]) -> Iterator[str]:
+    text = notes(OWN_BROKER, f"--set={values}")
+    if (found := re.findall(r"(?:a broker may need|memory is enough for) (\d+(?:Mi| nodes))", text)) != expected:
+        yield f"the notes name {found}"
+
+
+def go_limit_problems(values: str, expected: list[str]) -> Iterator[str]:
+    with tempfile.TemporaryDirectory() as folder:
+        file = Path(folder) / "values.yaml"
+        file.write_text(page.values("eu"))
+        objects = chart.render(file, OWN_BROKER, f"--set={values}")
+    [server] = chart.of_kind(objects, "StatefulSet")["antiphon-broker"]["spec"]["template"]["spec"]["containers"]
+    if (found := [variable["value"] for variable in server["env"] if variable["name"] == "GOMEMLIMIT"]) != expected:
+        yield f"GOMEMLIMIT is {found}"
+
+
+def unit_problems() -> Iterator[str]:
+    if "\nOOMScoreAdjust=1000\n" not in (chart.ROOT / "deploy/systemd/antiphon-gateway.service").read_text():
+        yield "the unit does not raise the gateway's score"
 
 
 def tests() -> Iterator[tuple[str, Iterator[str]]]:
-    limit = "broker.resources.limits.memory"
     nats = yaml.safe_load((chart.CHART.parent / "nats-values.yaml").read_text())
     nats_pending = nats["config"]["merge"]["max_pending"] >> 20
     nats_limit = nats["container"]["merge"]["resources"]["limits"]["memory"]
     for values, expected in (
-        ("replicas=2", []),
-        ("replicas=3", ["14848Mi"]),
-        (f"broker.maxPending={nats_pending}MB,{limit}={nats_limit}", []),
-        (f"{limit}=1Gi", ["10240Mi"]),
-        (f"{limit}=10G", ["10240Mi"]),
-        (f"{limit}=3.25Gi,broker.maxPending=64MB", []),
+        ("replicas=2", ["10485 nodes"]),
+        ("replicas=3", ["4736Mi"]),
+        (f"broker.maxPending={nats_pending}MB,{LIMIT}={nats_limit}", ["10485 nodes"]),
+        ("broker.maxPending=256MB", ["6144Mi"]),
+        (f"{LIMIT}=1Gi", ["3328Mi"]),
+        (f"{LIMIT}=3400M", ["3328Mi"]),
+        (f"{LIMIT}=2.6Gi,broker.maxPending=64MB", ["10136 nodes"]),
         ("broker.resources.limits=null", []),
     ):
-        yield f"the brokers' memory with {values}", warning_problems(values, expected)
+        yield f"the brokers' memory with {values}", notes_problems(values, expected)
+    for values, expected in (
+        ("replicas=2", ["3686MiB"]),
+        (f"{LIMIT}=10G", ["8583MiB"]),
+        (f"{LIMIT}=1073741824", ["921MiB"]),
+        ("broker.resources.limits=null", []),
+    ):
+        yield f"GOMEMLIMIT with {values}", go_limit_problems(values, expected)
+    yield "the kernel kills a gateway before its broker", unit_problems()

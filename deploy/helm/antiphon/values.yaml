@@ -144,7 +144,7 @@ broker:
   enabled: false
   replicas: 3
   image: docker.io/library/nats:2.12-alpine
-  maxPending: 256MB
+  maxPending: 128MB
   maxPayload: 1MB
   service:
     type: ClusterIP
@@ -152,8 +152,8 @@ broker:
     hosts: []
   resources:
     requests: {cpu: 250m, memory: 256Mi}
-    # 1Gi, plus 18 times maxPending for each gateway.
-    limits: {memory: 10Gi}
+    # For two gateways and 10,000 nodes: 512Mi, 75Ki for each node, and 11 times maxPending for each gateway.
+    limits: {memory: 4Gi}
 
 persistence:
   enabled: false

@@ -18,7 +18,6 @@ data:
     port: 4222
     http: 8222
     pid_file: /run/nats/nats.pid
-    # The server needs 1 GiB of memory, plus 18 times this for each gateway.
     max_pending: {{ $broker.maxPending }}
     max_payload: {{ $broker.maxPayload }}
     # A frozen gateway keeps its share of the queue group until it misses its pings.
@@ -148,6 +147,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            {{- with include "antiphon.brokerGoLimit" . }}
+            - name: GOMEMLIMIT
+              value: {{ . | quote }}
+            {{- end }}
           ports:
             - {name: clients, containerPort: 4222}
             - {name: routes, containerPort: 6222}
