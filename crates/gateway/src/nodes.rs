@@ -33,9 +33,9 @@ const PAUSE_FACTOR: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// The longest such pause, for example after a disk has hung.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// The further pause after writing the file, for each of its nodes: 10 s for 50,000. Each change costs
-/// a whole new file, and in a large region some node changes all the time.
-const PAUSE_PER_NODE: Duration = Duration::from_micros(200);
+/// The time for which changes are gathered for the file, for each node in the list: 10 s for 50,000.
+/// Even one change costs a whole new file, and in a large region some node changes all the time.
+const GATHERING_PER_NODE: Duration = Duration::from_micros(200);
 /// Longest time between two versions of the file. If nothing has changed, only the time of the last
 /// reading is out of date.
 const WRITE_INTERVAL: Duration = Duration::from_secs(600);
@@ -160,38 +160,41 @@ impl Nodes {
     pub(crate) async fn keep_saved(self: Arc<Self>) {
         let mut changes = self.changes();
         while changes.changed().await.is_ok() {
+            let NodeCounts { connected, left, silent, .. } = self.counts().unwrap_or_default();
+            let nodes = u32::try_from(connected + left + silent).unwrap_or(u32::MAX);
+            sleep(GATHERING_PER_NODE * nodes).await;
+            changes.mark_unchanged();
             let begun = Instant::now();
-            let written = self.save().await;
+            self.save().await;
             rest(begun).await;
-            sleep(PAUSE_PER_NODE * u32::try_from(written).unwrap_or(u32::MAX)).await;
         }
     }
 
-    /// Writes the file if the list has changed or if the file is old. Returns the number of nodes
-    /// that were packed for it.
-    pub(crate) async fn save(self: &Arc<Self>) -> usize {
+    /// Writes the file if the list has changed or if the file is old.
+    pub(crate) async fn save(self: &Arc<Self>) {
         let nodes = Arc::clone(self);
-        let saved = spawn_blocking(move || nodes.file.as_ref().map_or(0, |file| nodes.write(file)));
-        saved.await.unwrap_or_else(|error| {
+        let saved = spawn_blocking(move || {
+            if let Some(file) = &nodes.file {
+                nodes.write(file);
+            }
+        });
+        if let Err(error) = saved.await {
             tracing::error!(%error, "the task that writes the list of nodes failed");
-            0
-        })
+        }
     }
 
-    fn write(&self, file: &NodesFile) -> usize {
+    fn write(&self, file: &NodesFile) {
         let mut written = file.written.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.clock.now().mono;
         let current = self.page(&NodesQuery { limit: Some(0), ..NodesQuery::default() });
         let is_empty = current.read_secs == 0 && !current.more;
         if is_empty || (current.version == written.version && now < written.at + WRITE_INTERVAL) {
-            return 0;
+            return;
         }
         let packed = file::pack(&file.region, |query| self.page(query));
-        let nodes = packed.as_ref().map_or(0, |packed| packed.nodes);
         // Packing stays outside `disk::access`, because a slow processor is not a stalled disk.
-        let result = packed.and_then(|packed| {
-            disk::access(&file.path, || replace_file(&file.path, &packed.bytes))
-        });
+        let result = packed
+            .and_then(|packed| disk::access(&file.path, || replace_file(&file.path, &packed)));
         if let (Err(error), false) = (&result, written.failed) {
             tracing::warn!(
                 file = %file.path.display(),
@@ -201,7 +204,6 @@ impl Nodes {
             );
         }
         *written = Written { version: current.version, at: now, failed: result.is_err() };
-        nodes
     }
 
     /// Locks the list. Changes go through [`Self::change`].

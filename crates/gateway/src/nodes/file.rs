@@ -91,33 +91,24 @@ impl Header {
     }
 }
 
-/// The content of the file.
-pub(super) struct Packed {
-    pub(super) bytes: Vec<u8>,
-    /// The number of nodes in it.
-    pub(super) nodes: usize,
-}
-
 /// Returns the content of the file for the list that has these pages.
 pub(super) fn pack(
     region: &RegionId,
     page: impl Fn(&NodesQuery) -> NodesView,
-) -> io::Result<Packed> {
+) -> io::Result<Vec<u8>> {
     let mut packer = GzEncoder::new(Vec::new(), Compression::fast());
-    let nodes = write_lines(&mut packer, region, page)?;
-    Ok(Packed { bytes: packer.finish()?, nodes })
+    write_lines(&mut packer, region, page)?;
+    packer.finish()
 }
 
-/// Writes each line at once, because the compressor clears a buffer of 32 KiB for each write. Returns
-/// the number of nodes.
+/// Writes each line at once, because the compressor clears a buffer of 32 KiB for each write.
 pub(super) fn write_lines(
     output: &mut impl Write,
     region: &RegionId,
     page: impl Fn(&NodesQuery) -> NodesView,
-) -> io::Result<usize> {
+) -> io::Result<()> {
     output.write_all(&line_of(&Header { format: FORMAT.to_owned(), region: region.clone() })?)?;
     let mut query = NodesQuery::everything();
-    let mut nodes = 0;
     loop {
         let view = page(&query);
         let line = line_of(&view)?;
@@ -127,10 +118,9 @@ pub(super) fn write_lines(
             continue;
         }
         output.write_all(&line)?;
-        nodes += view.nodes.len();
         match view.nodes.last() {
             Some(last) if view.more => query.after = Some(last.name.clone()),
-            Some(_) | None => return Ok(nodes),
+            Some(_) | None => return Ok(()),
         }
     }
 }

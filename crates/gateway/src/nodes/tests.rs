@@ -126,9 +126,9 @@ async fn compressor_gets_one_write_for_each_line() {
     found_many(&nodes, 1000);
     let mut writes = Writes::default();
 
-    let written = file::write_lines(&mut writes, &core_config().region, |query| nodes.page(query));
+    file::write_lines(&mut writes, &core_config().region, |query| nodes.page(query)).unwrap();
 
-    assert_eq!((written.unwrap(), writes.0.len()), (1000, 2));
+    assert_eq!(writes.0.len(), 2);
 }
 
 #[test]
@@ -152,9 +152,9 @@ fn page_that_exceeds_a_line_is_written_in_parts() {
     };
     let mut writes = Writes::default();
 
-    let written = file::write_lines(&mut writes, &core_config().region, page);
+    file::write_lines(&mut writes, &core_config().region, page).unwrap();
 
-    assert_eq!((written.unwrap(), writes.0.len()), (2, 3));
+    assert_eq!(writes.0.len(), 3);
     assert!(writes.0.iter().all(|bytes| *bytes <= line_max), "{:?}", writes.0);
 }
 
@@ -186,7 +186,7 @@ async fn changes_of_a_large_list_are_saved_together() {
     }
     sleep(Duration::from_secs(1)).await;
 
-    assert_eq!(versions.len(), 2, "one file in each second");
+    assert_eq!(versions.len(), 2, "no file, and then one after a second");
     assert_eq!(saved(), nodes.page(&NodesQuery::default()).version, "no change is left out");
     saving.abort();
 }
