@@ -186,7 +186,8 @@ impl Peer {
 fn note_trouble(troubles: &Mutex<Vec<String>>, region: &str, event: &Event) {
     let mut troubles = troubles.lock().expect("no panic while locked");
     let is_trouble = !matches!(event, Event::Connected | Event::Draining | Event::Closed);
-    if is_trouble && troubles.len() < TROUBLES_MAX {
+    let is_new = troubles.last() != Some(&event.to_string());
+    if is_trouble && is_new && troubles.len() < TROUBLES_MAX {
         eprintln!("the test's connection to the broker of {region}: {event}");
         troubles.push(event.to_string());
     }

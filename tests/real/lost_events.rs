@@ -89,7 +89,8 @@ async fn the_next_registration_replaces_what_an_unreachable_region_missed() {
         let lost = ["antiphon_units_dropped_total", "antiphon_units_in_doubt"];
         (counted(&fabric, &lost).await == NODES).then_some(())
     });
-    assert!(all_counted.await.is_some(), "not every lost event is counted");
+    let is_counted = all_counted.await.is_some();
+    assert!(is_counted, "lost events are not counted: {}", fabric.explain_loss(&mut centre).await);
     relays.iter().for_each(|relay| relay.restore());
     fabric.whole().await;
     fabric.sends_events("eu", "us").await;
