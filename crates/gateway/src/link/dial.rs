@@ -220,7 +220,8 @@ impl Dial {
         let stop = context.tasks.stop_token();
         let stop_on_drop = stop.clone().drop_guard();
         let bytes_max = context.config.message_bytes_max;
-        let mut client = http2::connect(io, bytes_max, &context.tasks, stop).await?;
+        let client = http2::connect(io, bytes_max, &context.tasks, stop).await;
+        let mut client = client.map_err(|error| wire.failure().unwrap_or(error))?;
         let (queue, waiting) = mpsc::channel(context.config.control_queue_max);
         let hello = v1::Hello { padding: wire.socket.padding(), ..(&context.own).into() };
         let hello = control_message::Body::Hello(hello);
@@ -256,7 +257,8 @@ async fn data(
     let stop = context.tasks.stop_token();
     let stop_on_drop = stop.clone().drop_guard();
     let bytes_max = context.config.message_bytes_max;
-    let mut client = http2::connect(io, bytes_max, &context.tasks, stop).await?;
+    let client = http2::connect(io, bytes_max, &context.tasks, stop).await;
+    let mut client = client.map_err(|error| wire.failure().unwrap_or(error))?;
     let meter = Arc::new(Meter::new(Arc::clone(&greeted.wire), Arc::clone(&wire)));
     let compression = Compression::between(&context.own, &greeted.peer);
     let hello = data_message::Body::Hello(v1::DataHello { token: greeted.token.clone() });

@@ -123,11 +123,30 @@ pub(crate) fn counting<S: ByteStream>(
 pub(crate) struct ErrorRecordingStream {
     inner: Box<dyn ByteStream>,
     wire: Arc<WireState>,
+    /// True once a read has returned, so that no refusal can still wait to be read.
+    has_read: bool,
 }
 
 impl ErrorRecordingStream {
     pub(crate) fn new(inner: Box<dyn ByteStream>, wire: Arc<WireState>) -> Self {
-        Self { inner, wire }
+        Self { inner, wire, has_read: false }
+    }
+
+    /// Returns the result of a write. If it has failed before the first read, records the reason first.
+    ///
+    /// A peer that rejects our certificate sends an alert and closes the connection, while we already
+    /// write. HTTP/2 gives up at the failed write, and would never read that alert.
+    fn after_write<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        written: io::Result<T>,
+    ) -> Poll<io::Result<T>> {
+        if written.is_err() && !self.has_read {
+            // If the read is pending, the caller repeats the write, which fails again.
+            let read = ready!(Pin::new(self).poll_read(cx, &mut ReadBuf::new(&mut [0])));
+            return Poll::Ready(read.and(written));
+        }
+        Poll::Ready(written)
     }
 }
 
@@ -138,6 +157,7 @@ impl AsyncRead for ErrorRecordingStream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let read = ready!(Pin::new(&mut self.inner).poll_read(cx, buffer));
+        self.has_read = true;
         if let Err(error) = &read {
             self.wire.failure.get_or_init(|| SetupError::in_stream(error));
         }
@@ -151,7 +171,8 @@ impl AsyncWrite for ErrorRecordingStream {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.inner).poll_write(cx, bytes)
+        let written = ready!(Pin::new(&mut self.inner).poll_write(cx, bytes));
+        self.after_write(cx, written)
     }
 
     fn poll_write_vectored(
@@ -159,7 +180,8 @@ impl AsyncWrite for ErrorRecordingStream {
         cx: &mut Context<'_>,
         parts: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.inner).poll_write_vectored(cx, parts)
+        let written = ready!(Pin::new(&mut self.inner).poll_write_vectored(cx, parts));
+        self.after_write(cx, written)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -167,10 +189,39 @@ impl AsyncWrite for ErrorRecordingStream {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_flush(cx)
+        let written = ready!(Pin::new(&mut self.inner).poll_flush(cx));
+        self.after_write(cx, written)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.inner).poll_shutdown(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antiphon_admin::DialCause;
+    use futures_util::{StreamExt as _, stream};
+    use rustls::AlertDescription;
+    use tokio::io::AsyncWriteExt as _;
+    use tokio_util::io::StreamReader;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn refusal_is_kept_if_a_write_fails_before_it_is_read() {
+        let alert = stream::once(async {
+            tokio::task::yield_now().await;
+            let alert = rustls::Error::AlertReceived(AlertDescription::BadCertificate);
+            Err::<&[u8], _>(io::Error::new(io::ErrorKind::InvalidData, alert))
+        });
+        let (closed, _) = tokio::io::duplex(1);
+        let connection = tokio::io::join(StreamReader::new(alert.boxed()), closed);
+        let wire = Arc::new(WireState::default());
+        let mut stream = ErrorRecordingStream::new(Box::new(connection), Arc::clone(&wire));
+
+        stream.write_all(b"hello").await.unwrap_err();
+
+        assert_eq!(wire.failure().map(|error| error.cause()), Some(DialCause::OurNameRejected));
     }
 }
