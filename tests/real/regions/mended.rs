@@ -45,6 +45,16 @@ async fn until_ended(operator: &Operator, code: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn region_remove_without_a_list_names_the_option_of_the_installer() {
+    let mut operator = installer().await;
+    operator.start("eu-1", &file_of(&operator, "eu-1", &["eu-1", "us-1"]));
+
+    let remove = "env -u ANTIPHON_OPERATOR_KEY antiphon region remove us";
+
+    operator.until_printed("eu-1", remove, &["antiphon config new --install --remove us"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn advice_about_whitelist_and_signing_key_ends_with_its_cause() {
     let mut operator = installer().await;
     let all = ["eu-1", "us-1"];

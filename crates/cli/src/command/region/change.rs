@@ -22,7 +22,7 @@ use super::{
     keys::{self, KeyArgs},
     known::{Known, Purpose},
     neighbours, sign,
-    source::SourceArgs,
+    source::{NoList, SourceArgs},
 };
 use crate::{
     Exit, Failure,
@@ -150,8 +150,11 @@ pub(super) fn remove(args: &RemoveArgs) -> Result<Exit, Failure> {
             ));
         }
         Ok(Change::Remove)
-    })?;
-    Ok(changed.exit)
+    });
+    changed.map(|changed| changed.exit).map_err(|failure| {
+        let no_list = failure.error.downcast_ref::<NoList>();
+        no_list.map(|no_list| no_list.for_removal(&args.region)).unwrap_or(failure)
+    })
 }
 
 /// Returns the description of a region, or the error for a name that may be mistyped.
@@ -244,7 +247,10 @@ impl ChangeArgs {
         if let Some(file) = self.save.as_ref().filter(|file| file.exists()) {
             return Err(invalid(file, "exists already"));
         }
-        let keys = self.keys.read()?;
+        let keys = self.keys.read().map_err(|failure| {
+            // A fabric without a list has no operator's key either, and a new key would not help.
+            self.source.load().err().filter(|other| other.error.is::<NoList>()).unwrap_or(failure)
+        })?;
         let file = self.source.load()?.file;
         let known = Known::of(&file.fabric, self.source.admin.lab());
         known.verify(&file, &keys, purpose)?;

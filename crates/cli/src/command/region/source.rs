@@ -3,10 +3,10 @@
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use antiphon_admin::{
-    UNKNOWN_TOPIC,
+    Setup, UNKNOWN_TOPIC,
     regions::{ListFile, RegionsQuery},
 };
-use antiphon_core::{RegionId, Snapshot};
+use antiphon_core::{GatewayId, RegionId, Snapshot};
 use antiphon_errors::with_sources;
 use anyhow::anyhow;
 
@@ -18,7 +18,7 @@ use super::{
 use crate::{
     Failure,
     command::runtime,
-    output::screen::message,
+    output::{CommandLine, screen::message},
     source::{
         admin::{AdminArgs, AdminConnection},
         target::Target,
@@ -52,6 +52,36 @@ pub(super) struct Loaded {
     pub(super) file: ListFile,
     /// The regions that the gateway refuses, whatever the list contains.
     pub(super) refused: BTreeSet<RegionId>,
+}
+
+/// The error for a gateway that uses no list.
+#[derive(Debug, thiserror::Error)]
+#[error("{gateway} uses no list of regions: see docs/signed-list.md#convert-a-fabric")]
+pub(super) struct NoList {
+    gateway: GatewayId,
+    setup: Setup,
+}
+
+impl NoList {
+    /// Returns the error with the steps that remove a region from such a fabric.
+    pub(super) fn for_removal(&self, region: &RegionId) -> Failure {
+        let step = match self.setup {
+            Setup::Installer => format!(
+                "run this as root on each remaining broker of all regions: {}",
+                CommandLine::new("antiphon config new --install").option("--remove", region)
+            ),
+            Setup::Chart => {
+                "remove it from peers in the chart's values of all other regions".to_owned()
+            }
+            Setup::Manual => "edit gateway.toml in all other regions: see \
+                docs/reference/manual-setup.md#add-rename-or-remove-a-region"
+                .to_owned(),
+        };
+        Failure::problem(anyhow!(
+            "{} uses no list of regions: to remove {region}, stop its gateways, and then {step}",
+            self.gateway
+        ))
+    }
 }
 
 impl VerifiedArgs {
@@ -107,8 +137,8 @@ pub(super) async fn of_gateway(
         Err(reason) => return Err(Failure::unanswered(anyhow!("{gateway}: {reason}"))),
     };
     let Some(settings) = &view.settings else {
-        let text = "uses no list of regions: see docs/signed-list.md#convert-a-fabric";
-        return Err(Failure::problem(anyhow!("{gateway} {text}")));
+        let setup = asked.clone().report().await?.daemon.settings.setup();
+        return Err(Failure::problem(NoList { gateway: gateway.clone(), setup }));
     };
     let file = view.file(&core.fabric).map_err(|error| {
         Failure::problem(anyhow!("invalid list from {gateway}: {}", with_sources(&error)))
