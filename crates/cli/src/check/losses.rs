@@ -107,7 +107,12 @@ pub(super) fn recently(evidence: &Evidence) -> Outcome {
     };
     let mut counts: BTreeMap<Key<'_>, (u64, BTreeSet<&GatewayId>)> = BTreeMap::new();
     for report in evidence.reports() {
-        for (key, count) in counted(report).into_iter().filter(|(key, _)| is_lost(key)) {
+        let mut lost = counted(report);
+        for view in &report.core.drops {
+            lost.entry((view.reason, view.to.as_ref()))
+                .and_modify(|count| *count = view.lost_of(*count));
+        }
+        for (key, count) in lost.into_iter().filter(|(key, count)| *count > 0 && is_lost(key)) {
             let (sum, gateways) = counts.entry(key).or_default();
             add_count(sum, count);
             gateways.insert(&report.core.gateway);

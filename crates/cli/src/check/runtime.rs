@@ -72,7 +72,7 @@ pub(super) const CHECKS: &[Check] = &[
         code: "RUNT-005",
         title: "No message was lost between regions recently",
         meaning: "Messages between regions were dropped within the last five minutes. The reason \
-                  shows where to look.",
+                  shows where to look. Those for a new region no longer count once it has linked.",
         next: Advice::run_and("antiphon drops", " ", "at the gateway that dropped them"),
         test: Test::Running(losses::recently),
     },

@@ -500,6 +500,22 @@ pub struct DropView {
     /// The number of messages in the last five minutes. Gateways of 0.1.0 report 0.
     #[serde(default)]
     pub last_five_minutes: u64,
+    /// The part of `count` from before the destination's first link; 0 while the gateway waits for
+    /// that link. Since 0.7.0.
+    #[serde(default, skip_serializing_if = "super::audit::is_zero")]
+    pub before_first_link: u64,
+}
+
+impl DropView {
+    /// Returns how many of the `latest` messages were lost. Those for a region that was not installed
+    /// yet are not, once it has linked.
+    #[must_use]
+    pub fn lost_of(&self, latest: u64) -> u64 {
+        match self.before_first_link {
+            0 => latest,
+            early => latest.min(self.count.saturating_sub(early)),
+        }
+    }
 }
 
 /// The number of requests that stay in our region for one reason.

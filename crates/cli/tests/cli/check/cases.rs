@@ -778,6 +778,7 @@ fn runtime() -> Vec<(&'static str, Break)> {
                 count: 1,
                 recent: 1,
                 last_five_minutes: 1,
+                before_first_link: 0,
             };
             first(evidence).core.drops.push(view);
         }),

@@ -60,8 +60,41 @@ pub(crate) fn cases() -> Vec<(&'static str, Break)> {
 /// Counts drops whose examples have been displaced by others.
 fn drop_unlisted(evidence: &mut Evidence, reason: DropReason) {
     let to = Some("us".parse().unwrap());
-    let view = DropView { reason, to, count: 9000, recent: 0, last_five_minutes: 5000 };
+    let view = DropView {
+        reason,
+        to,
+        count: 9000,
+        recent: 0,
+        last_five_minutes: 5000,
+        before_first_link: 0,
+    };
     first(evidence).core.drops.push(view);
+}
+
+#[test]
+fn drops_before_the_first_link_of_a_region_are_no_loss() {
+    for (before_first_link, lost) in [(0, Some(5)), (3, Some(2)), (5, None)] {
+        let mut evidence = good::evidence();
+        let report = first(&mut evidence);
+        cases::drop_now(report, DropReason::NoRoute, Some("us"), "mcollective.node.n1.us");
+        report.core.drops = vec![DropView {
+            reason: DropReason::NoRoute,
+            to: Some("us".parse().unwrap()),
+            count: 5,
+            recent: 5,
+            last_five_minutes: 5,
+            before_first_link,
+        }];
+        assert_eq!(report.recent_losses(), lost.unwrap_or(0));
+
+        let answers = check::run(&evidence);
+
+        let outcome = &answer_of(&answers, "RUNT-005").outcome;
+        match lost {
+            Some(lost) => assert!(outcome.line().contains(&format!("dropped {lost} messages"))),
+            None => assert_eq!(outcome.findings, []),
+        }
+    }
 }
 
 /// Returns the first finding of a check, with its own advice.

@@ -6,9 +6,9 @@ use std::{
 };
 
 use crate::{
-    AdvertKey, AdvertKind, AlarmView, DropExample, DropView, Gateway, GatewayId, GatewayState,
-    LineView, LinkStatus, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths,
-    RegionView, Route, Snapshot, Stamp, Tally, TallyKey, TallyView, UnitKind,
+    AdvertKey, AdvertKind, AlarmView, DropExample, Gateway, GatewayId, GatewayState, LineView,
+    LinkStatus, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths, RegionView,
+    Route, Snapshot, Stamp, Tally, TallyKey, TallyView, UnitKind,
     gateway::{
         fabric::{gossip::Gossip, peer::Peer},
         message::Traffic,
@@ -25,7 +25,6 @@ impl Gateway {
     /// Returns what this gateway knows at this moment.
     #[must_use]
     pub fn snapshot(&self, now: Now) -> Snapshot {
-        let dropped = self.ledger.drops().dropped.counts(now.mono);
         let local = self.ledger.drops().local.counts(now.mono);
         let queues = self.traffic.queues.sizes();
         let queues =
@@ -66,15 +65,7 @@ impl Gateway {
             interest: self.hints.interest_view(&self.config, &self.broker),
             tallies,
             events,
-            drops: dropped
-                .map(|(key @ (reason, to), count, recent)| DropView {
-                    reason: *reason,
-                    to: to.clone(),
-                    count,
-                    recent,
-                    last_five_minutes: self.ledger.drops().dropped.last_five_minutes(key, now.mono),
-                })
-                .collect(),
+            drops: self.ledger.drops().views(now.mono, self.view()),
             local: local
                 .map(|(reason, count, recent)| LocalView { reason: *reason, count, recent })
                 .collect(),

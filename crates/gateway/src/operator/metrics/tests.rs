@@ -81,6 +81,7 @@ fn drops_and_refusals_are_counted_by_reason() {
         count: 3,
         recent: 0,
         last_five_minutes: 0,
+        before_first_link: 0,
     };
     report.core.drops.push(drops);
     let kinds = BTreeMap::from([("untrusted".to_owned(), 5)]);

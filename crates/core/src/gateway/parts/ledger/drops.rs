@@ -9,7 +9,8 @@ use std::{
 
 use super::Ledger;
 use crate::{
-    Action, Creator, DropReason, Dropped, EndToEnd, Frame, Now, Outcome, Receipt, RegionId, UnitId,
+    Action, Creator, DropReason, DropView, Dropped, EndToEnd, Frame, Now, Outcome, Receipt,
+    RegionId, UnitId,
     delivery::{queue::Discarded, queued::Queued, records::Units},
     gateway::parts::view::FabricView,
     model::expiring_map::ExpiringMap,
@@ -30,6 +31,8 @@ const KEPT: Duration = Duration::from_secs(300);
 pub(crate) struct Drops {
     /// The dropped messages, by reason and destination region.
     pub(crate) dropped: Counters<(DropReason, Option<RegionId>)>,
+    /// The totals of `dropped` at the last drop for a region that had never linked.
+    before_first_link: BTreeMap<(DropReason, Option<RegionId>), u64>,
     /// The requests that stay in their region, by reason.
     pub(crate) local: Counters<DropReason>,
     /// The latest drops, newest last.
@@ -56,8 +59,10 @@ impl<K> Default for Counters<K> {
 }
 
 impl<K: Ord + Clone> Counters<K> {
-    fn add(&mut self, key: K, count: u64, now: Duration) {
-        *self.totals.entry(key.clone()).or_default() += count;
+    /// Counts messages, and returns the new total of their key.
+    fn add(&mut self, key: K, count: u64, now: Duration) -> u64 {
+        let total = self.totals.entry(key.clone()).or_default();
+        *total += count;
         self.recent.expire(now);
         let second = now.as_secs();
         match self.recent.get_mut(&second) {
@@ -67,6 +72,7 @@ impl<K: Ord + Clone> Counters<K> {
                 self.recent.insert(second, [(key, count)].into(), until);
             }
         }
+        *total
     }
 
     /// Returns the total count of each key, with the count of the last minute.
@@ -75,7 +81,7 @@ impl<K: Ord + Clone> Counters<K> {
     }
 
     /// Returns the count of the last five minutes.
-    pub(crate) fn last_five_minutes(&self, key: &K, now: Duration) -> u64 {
+    fn last_five_minutes(&self, key: &K, now: Duration) -> u64 {
         self.within(KEPT, key, now)
     }
 
@@ -142,12 +148,34 @@ pub(crate) struct LocalRequest<'a> {
 
 impl Drops {
     /// Counts a dropped message, and keeps it as an example.
-    fn add(&mut self, dropped: &Dropped, now: Now) {
-        self.dropped.add((dropped.reason, dropped.to.clone()), dropped.count, now.mono);
+    fn add(&mut self, dropped: &Dropped, view: FabricView<'_>) {
+        let now = view.now;
+        let key = (dropped.reason, dropped.to.clone());
+        let total = self.dropped.add(key.clone(), dropped.count, now.mono);
+        if dropped.to.as_ref().is_some_and(|to| view.has_never_linked(to)) {
+            self.before_first_link.insert(key, total);
+        }
         if self.examples.len() == EXAMPLES_MAX {
             self.examples.pop_front();
         }
         self.examples.push_back((now, dropped.clone()));
+    }
+
+    /// Returns the counters by reason and destination.
+    pub(crate) fn views(&self, now: Duration, view: FabricView<'_>) -> Vec<DropView> {
+        let views = self.dropped.counts(now).map(|(key @ (reason, to), count, recent)| {
+            let is_awaited = to.as_ref().is_some_and(|to| view.has_never_linked(to));
+            let before_first_link = self.before_first_link.get(key).filter(|_| !is_awaited);
+            DropView {
+                reason: *reason,
+                to: to.clone(),
+                count,
+                recent,
+                last_five_minutes: self.dropped.last_five_minutes(key, now),
+                before_first_link: before_first_link.copied().unwrap_or_default(),
+            }
+        });
+        views.collect()
     }
 }
 
@@ -196,7 +224,7 @@ impl Ledger {
                 Dropped { reason, to, subject: cut(subject), request: None, size, count: 1 }
             }
         };
-        self.drops.add(&dropped, view.now);
+        self.drops.add(&dropped, view);
         actions.push(Action::Dropped(Box::new(dropped)));
     }
 

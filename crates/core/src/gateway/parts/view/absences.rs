@@ -32,6 +32,11 @@ impl<'a> FabricView<'a> {
         self.absence(region).is_some_and(|absence| absence.is_away)
     }
 
+    /// Returns true if only the configuration shows that a region exists.
+    pub(crate) fn has_never_linked(self, region: &RegionId) -> bool {
+        self.adverts.roster().get(region).is_some_and(|known| known.is_only_named)
+    }
+
     pub(crate) fn may_be_away(self, region: &RegionId) -> bool {
         self.config.away.is_some()
             && self.config.spokes.contains(region)

@@ -52,8 +52,7 @@ impl<'a> FabricView<'a> {
         node: IdentityHash,
     ) -> bool {
         // A region that has never linked has no last hints, so it may have any node.
-        let is_unseen = self.adverts.roster().get(region).is_some_and(|known| known.is_only_named);
-        if is_unseen || self.absence(region).is_none() {
+        if self.has_never_linked(region) || self.absence(region).is_none() {
             return false;
         }
         let store = self.adverts.hints();
