@@ -99,7 +99,7 @@ pub enum Fault<'a> {
     BucketWrittenLocally(&'a BucketName, &'a str),
     /// This monitoring port has recently not answered a question about a service in time.
     MonitorSlow(&'a str),
-    /// The gateway knows no other region.
+    /// The gateway knows no other region, although its configuration admits some.
     NoOtherRegion,
     /// This region is lost: there is no route to it, or only one over a suspect link.
     NoRoute(&'a RegionView),

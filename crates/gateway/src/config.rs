@@ -278,6 +278,21 @@ impl Config {
         self.core.observe = Some(self.core.export.clone());
     }
 
+    /// Returns true if the configuration admits no other region, and all its seeds are siblings.
+    #[must_use]
+    pub fn is_only_region(&self) -> bool {
+        let NamingRules { names, uris, .. } = &self.naming;
+        let Some(hosts) = names.get(&self.region) else { return false };
+        let is_sibling =
+            |seed: &Endpoint| hosts.iter().any(|host| host.eq_ignore_ascii_case(seed.host()));
+        names.len() == 1
+            && uris.refuses_unnamed
+            && uris.regions.iter().all(|region| region == self.region.as_str())
+            && self.regions.is_none()
+            && self.spokes.is_empty()
+            && self.seeds.iter().all(is_sibling)
+    }
+
     /// Returns the core's part of the configuration, for one incarnation of the process.
     pub fn core(&self, incarnation: Incarnation) -> antiphon_core::Config {
         let vouch = self.vouch.as_ref().map(|vouching| vouching.settings());
@@ -290,6 +305,7 @@ impl Config {
             vouch_for: vouch.iter().flat_map(|vouch| vouch.regions()).cloned().collect(),
             vouch_rate: vouch.and_then(|vouch| vouch.rate).unwrap_or(self.core.vouch_rate),
             named_regions: self.naming.names.keys().cloned().collect(),
+            is_only_region: self.is_only_region(),
             audit: self.audit.as_ref().map(|audit| AuditSettings { inputs: audit.inputs }),
             ..self.core.clone()
         }

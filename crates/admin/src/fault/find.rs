@@ -62,6 +62,9 @@ impl Report {
         faults.extend((duplicates > 0).then_some(Fault::DuplicateNodes(duplicates)));
         let late = daemon.service_questions.as_ref().and_then(|asked| asked.late.as_deref());
         faults.extend(late.map(Fault::MonitorSlow));
+        let is_alone = core.regions.iter().all(|view| view.ours);
+        faults
+            .extend((is_alone && !daemon.settings.is_only_region).then_some(Fault::NoOtherRegion));
         faults.extend(region_faults(core));
         for view in &core.regions {
             faults.extend(view.troubles.has_lost_gateway().then_some(Fault::DeadConnection(view)));
@@ -104,7 +107,7 @@ impl Report {
         // An event that our own policy keeps here has a destination, but was never on its way.
         let lost =
             routed.filter(|it| ![DropReason::PolicyExport, DropReason::Away].contains(&it.reason));
-        lost.map(|view| view.recent).fold(0, u64::saturating_add)
+        lost.map(|view| view.lost_of(view.recent)).fold(0, u64::saturating_add)
     }
 
     fn file_faults(&self) -> impl Iterator<Item = Fault<'_>> {
@@ -203,9 +206,6 @@ fn unproven_own_halts(core: &Snapshot) -> impl Iterator<Item = &OrderView> {
 }
 
 fn region_faults(core: &Snapshot) -> Vec<Fault<'_>> {
-    if core.regions.iter().all(|view| view.ours) {
-        return vec![Fault::NoOtherRegion];
-    }
     let mut usable = BTreeMap::<_, u64>::new();
     for member in usable_gateways(core) {
         *usable.entry(&member.region).or_default() += 1;

@@ -59,6 +59,9 @@ pub struct Settings {
     /// with a list of regions. Since 0.4.0.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub named_hosts: Vec<String>,
+    /// True if the configuration admits no other region, and all its seeds are siblings. Since 0.7.0.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_only_region: bool,
     /// True if other teams run the other regions.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub separate_teams: bool,

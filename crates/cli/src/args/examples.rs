@@ -26,6 +26,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon lab demo", "leaves nothing behind"),
     ("antiphon lab status --dir /tmp/lab", "which processes run"),
     ("antiphon lab down --dir /tmp/lab", "stops them"),
+    ("antiphon config new --install --region eu", "one region is enough to begin"),
     ("antiphon config new --install --region eu --peer us=broker.us.example.net", ""),
     ("antiphon config new", "asks for missing values"),
     ("antiphon config new --certificate gw.pem --key gw-key.pem --ca ca.pem --broker nats1", ""),

@@ -251,6 +251,12 @@ impl Evidence {
         })
     }
 
+    /// Returns true if every gateway that answered is meant to work without other regions.
+    pub(super) fn is_one_region(&self) -> bool {
+        self.reports().next().is_some()
+            && self.reports().all(|report| report.daemon.settings.is_only_region)
+    }
+
     /// Returns every gateway of the fabric, with the newest advert that any report holds. Of equal
     /// adverts, one that lists links is preferred, because only one report may contain them. What a
     /// spoke knows about other regions counts last.

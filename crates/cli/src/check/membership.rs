@@ -83,7 +83,7 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Seeds answer",
         meaning: "An address in [link] seeds does not answer, or what answers there is not a \
                   gateway of this fabric. A gateway needs one working seed when it starts. It is a \
-                  problem if the gateway knows no other region.",
+                  problem if the gateway knows no other region, but should.",
         next: Advice::hint(
             "check the line to that address, and that its gateway is running; or correct [link] seeds",
         ),
@@ -265,6 +265,9 @@ fn because(failed: Option<(&Report, &DialFacts)>) -> String {
 }
 
 fn alone(evidence: &Evidence) -> Outcome {
+    if evidence.is_one_region() {
+        return Outcome::inapplicable("no other region is joined");
+    }
     let away = evidence.away().count();
     let others = |report: &Report| away + report.core.regions.iter().filter(|it| !it.ours).count();
     // MEMB-007 reports gateways whose seeds fail.
@@ -299,14 +302,22 @@ fn seeds(evidence: &Evidence) -> Outcome {
     let findings = failed.map(|(report, dial)| {
         let (gateway, regions) = (&report.core.gateway, &report.core.regions);
         let (seed, why) = (&dial.endpoint, human::reason(&dial.reason));
-        let kind = if has_peers(report) { "peer" } else { "seed" };
+        let is_only_region = report.daemon.settings.is_only_region;
+        let kind = if is_only_region {
+            "sibling"
+        } else if has_peers(report) {
+            "peer"
+        } else {
+            "seed"
+        };
         let text = if dial.refused {
             format!("{gateway} cannot link with its {kind} {seed}: {why}")
         } else {
             format!("the {kind} {seed} of {gateway} does not answer: {why}")
         };
         let alone = regions.iter().all(|it| it.ours || is_only_remembered(report, &it.region));
-        let finding = if alone { Finding::problem(text) } else { Finding::warning(text) };
+        let finding =
+            if alone && !is_only_region { Finding::problem(text) } else { Finding::warning(text) };
         finding.next_if_known(advice_for_dial(report, dial))
     });
     let all: usize = evidence.reports().map(|report| report.daemon.settings.seeds.len()).sum();
@@ -323,6 +334,9 @@ fn no_seeds(evidence: &Evidence) -> Outcome {
     let has_settings = |report: &&Report| !report.daemon.settings.servers.is_empty();
     if evidence.reports().filter(has_settings).count() == 0 {
         return Outcome::unknown("no gateway reports its configuration");
+    }
+    if evidence.is_one_region() {
+        return Outcome::inapplicable("no other region is joined");
     }
     let regions = evidence.by_region();
     let without = regions.iter().filter(|(_, reports)| {

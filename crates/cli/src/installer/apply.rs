@@ -9,9 +9,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use antiphon_admin::{Fault, ForgetGatewayQuery, ReloadOutcome, Report, Severity};
+use antiphon_admin::{Fault, ForgetGatewayQuery, ReloadOutcome, Report, ReportQuery, Severity};
 use antiphon_core::{GatewayId, RegionId};
 use antiphon_gateway::config::{self, Config};
+use futures_util::future::join_all;
 use tokio::time::sleep;
 
 use super::{
@@ -19,6 +20,7 @@ use super::{
     folder::{self, Role, ca_name, crl_name, is_named_in},
     links::{self, Link, POLL},
     plan::{Plan, Run},
+    read::peering::Peering,
     removal::{hosts_by_region, plain_host},
     retired, warn,
 };
@@ -35,6 +37,8 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The time for the link of a removed host to end. A gateway first gives such a peer ten seconds to
 /// present another certificate.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
+/// The time that another gateway gets to send its report.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The files after a run.
 pub(crate) struct Written {
@@ -50,6 +54,8 @@ pub(crate) struct Running {
     pub(crate) reload: Option<Reload>,
     /// The links with the gateways of `--peer`.
     pub(crate) links: Vec<Link>,
+    /// The reports of the other gateways that have answered, by host. Empty without `--peer`.
+    pub(crate) others: BTreeMap<String, Report>,
 }
 
 /// A reload that the gateway has accepted.
@@ -137,7 +143,30 @@ pub(crate) async fn start(
     };
     Box::pin(settle(&mut gateway, &links)).await?;
     Box::pin(inherit::follow_siblings(plan, config, &mut gateway)).await?;
-    Ok(Some(Running { report: gateway.report().await?, reload, links }))
+    let report = gateway.report().await?;
+    let others = match plan.peering.as_ref().filter(|_| !plan.has_list()) {
+        Some(peering) => Box::pin(ask_others(peering, &report, &gateway)).await,
+        None => BTreeMap::new(),
+    };
+    Ok(Some(Running { report, reload, links, others }))
+}
+
+/// Returns the reports of the siblings and peers that answer. They only improve the advice, so a
+/// failure is no error.
+async fn ask_others(
+    peering: &Peering,
+    own: &Report,
+    gateway: &AdminConnection,
+) -> BTreeMap<String, Report> {
+    let reached = own.core.gateways.iter().filter(|member| member.route.is_some());
+    let asked = reached.map(|member| async move {
+        let host = plain_host(&member.endpoint);
+        // A gateway chooses its address itself, so it must not speak for a host of another region.
+        peering.other_hosts().find(|named| *named == (&member.region, host.as_str()))?;
+        let report = gateway.ask(&member.into(), &ReportQuery, ANSWER_TIMEOUT).await.ok()?.ok()?;
+        Some((host, report))
+    });
+    join_all(asked).await.into_iter().flatten().collect()
 }
 
 /// Deletes the files of removed regions and the CRLs of replaced CAs, unless another setting uses them.
@@ -200,7 +229,8 @@ async fn settle(gateway: &mut AdminConnection, links: &[Link]) -> Result<(), Fai
         matches!(fault, Fault::BrokerDown { .. })
             || (!is_alone
                 && (matches!(fault, Fault::NotCompared | Fault::NotActive(_))
-                    || fault.severity() == Severity::Problem))
+                    || (fault.severity() == Severity::Problem
+                        && links::awaited_region(fault, links).is_none())))
     };
     let start = Instant::now();
     loop {

@@ -11,10 +11,10 @@ use crate::identity::holder::LINK_PORT;
 
 pub(crate) const PUPPET_PORT: u16 = 8140;
 
-// The help shows these headings in the order of their first options.
-const JOIN: &str = "Join two data centres, as root on each broker";
+// The help shows these headings in the order of their first options. `-h` has only the common options.
+const JOIN: &str = "Install and join, as root on each broker";
 const LATER: &str = "Change it later, with --install";
-const VALUES: &str = "Values, which --peer finds by itself";
+const VALUES: &str = "Values, which --install finds on a broker";
 const OTHER: &str = "Join without --peer, by a signed list or by seeds";
 
 /// The arguments of `antiphon config new`. On a terminal, the command asks for missing values.
@@ -22,95 +22,99 @@ const OTHER: &str = "Join without --peer, by a signed list or by seeds";
 #[command(group(clap::ArgGroup::new("other_regions").args(["join", "install"]).multiple(true)))]
 pub struct Args {
     /// The file to write; - means standard output
-    #[arg(default_value = "gateway.toml")]
+    #[arg(default_value = "gateway.toml", hide_short_help = true)]
     pub(crate) file: PathBuf,
-    /// Put the configuration and the files that it names into /etc/antiphon, and start the
-    /// service antiphon-gateway
+    /// Install and start the gateway
+    ///
+    /// Puts the configuration and the files that it names into /etc/antiphon, and starts the service
+    /// antiphon-gateway. On the machine of Choria's broker, --region is enough to begin.
     #[arg(long, conflicts_with = "file", help_heading = JOIN)]
     pub(crate) install: bool,
-    /// The name of the region, which is one broker cluster
+    /// Your name for this broker cluster
     #[arg(long, value_name = "NAME", help_heading = JOIN)]
     pub(crate) region: Option<RegionId>,
     #[command(flatten)]
     pub(crate) peers: PeerArgs,
-    /// Only observe: forward nothing, and record what would be forwarded, for `antiphon observe`
+    /// Forward nothing yet
+    ///
+    /// The gateway only records what it would forward, for `antiphon observe`.
     #[arg(long, help_heading = JOIN)]
     pub(crate) observe: bool,
     /// Other teams run the other regions: they may not lift our halts, read our requests or carry our messages
-    #[arg(long, help_heading = JOIN)]
+    #[arg(long, help_heading = JOIN, hide_short_help = true)]
     pub(crate) separate_teams: bool,
-    /// Forward requests, after a run with --observe
+    /// Forward requests, after --observe
     #[arg(long, requires = "install", conflicts_with = "observe", help_heading = LATER)]
     pub(crate) forward: bool,
     /// A collective whose requests may pass to and from other regions; repeat it to name all [default:
     /// mcollective; with --peer, those of Choria's files]
-    #[arg(long, value_name = "NAME", help_heading = LATER)]
+    #[arg(long, value_name = "NAME", help_heading = LATER, hide_short_help = true)]
     pub(crate) collective: Vec<Collective>,
     /// Carry messages between other regions [default with --install: as the running siblings; else
     /// on, unless --separate-teams or --hub is given]
-    #[arg(long, help_heading = LATER)]
+    #[arg(long, help_heading = LATER, hide_short_help = true)]
     pub(crate) transit: bool,
     /// Carry no messages between other regions
-    #[arg(long, conflicts_with = "transit", help_heading = LATER)]
+    #[arg(long, conflicts_with = "transit", help_heading = LATER, hide_short_help = true)]
     pub(crate) no_transit: bool,
     /// The share of its nodes that the region may suddenly lose before commands exit with 2; 100%
     /// switches that off [default with --install: as the running siblings; in a new region, 25%]
-    #[arg(long, value_name = "SHARE", value_parser = percent, help_heading = LATER)]
+    #[arg(long, value_name = "SHARE", value_parser = percent, help_heading = LATER, hide_short_help = true)]
     pub(crate) may_lose: Option<u8>,
     /// Replace an existing file. With --install: forget earlier options and edits, except for policy,
     /// audit log, transit and --may-lose
-    #[arg(long, help_heading = LATER)]
+    #[arg(long, help_heading = LATER, hide_short_help = true)]
     pub(crate) force: bool,
     /// The gateway's certificate (PEM). If it contains a URI antiphon://FABRIC/REGION/GATEWAY,
     /// --fabric, --region and --gateway are not needed
-    #[arg(long, value_name = "FILE", help_heading = VALUES)]
+    #[arg(long, value_name = "FILE", help_heading = VALUES, hide_short_help = true)]
     pub(crate) certificate: Option<PathBuf>,
     /// The key of the certificate
-    #[arg(long, value_name = "FILE", help_heading = VALUES)]
+    #[arg(long, value_name = "FILE", help_heading = VALUES, hide_short_help = true)]
     pub(crate) key: Option<PathBuf>,
     /// The CA of the broker, and of the other gateways unless a list names theirs
-    #[arg(long, value_name = "FILE", help_heading = VALUES)]
+    #[arg(long, value_name = "FILE", help_heading = VALUES, hide_short_help = true)]
     pub(crate) ca: Option<PathBuf>,
     /// A server of the region's broker: HOST:4222, or nats://HOST:4222 without TLS; may be repeated
-    #[arg(long, value_name = "URL", value_parser = server, help_heading = VALUES)]
+    #[arg(long, value_name = "URL", value_parser = server, help_heading = VALUES, hide_short_help = true)]
     pub(crate) broker: Vec<ServerUrl>,
     /// The monitoring port of a server; may be repeated [default: http://HOST:8222 of each server]
-    #[arg(long, value_name = "URL", help_heading = VALUES)]
+    #[arg(long, value_name = "URL", help_heading = VALUES, hide_short_help = true)]
     pub(crate) monitor: Vec<MonitorUrl>,
     /// The address for gateways of other regions [default: the host name in the certificate, or else
     /// this host's full name; port 7440]
-    #[arg(long, value_name = "HOST:PORT", help_heading = VALUES)]
+    #[arg(long, value_name = "HOST:PORT", help_heading = VALUES, hide_short_help = true)]
     pub(crate) advertise: Option<Endpoint>,
     /// The name of the fabric, which is the same in all regions [default with --peer: choria]
-    #[arg(long, value_name = "NAME", help_heading = VALUES)]
+    #[arg(long, value_name = "NAME", help_heading = VALUES, hide_short_help = true)]
     pub(crate) fabric: Option<RegionId>,
     /// The name of the gateway, such as eu-1
-    #[arg(long, value_name = "NAME", help_heading = VALUES)]
+    #[arg(long, value_name = "NAME", help_heading = VALUES, hide_short_help = true)]
     pub(crate) gateway: Option<GatewayId>,
     /// A certificate that this region's nodes accept as privileged. With it, the gateway vouches for
     /// the callers of all listed regions, or of those with --peer-ca
-    #[arg(long, value_name = "FILE", requires_all = ["other_regions", "vouch_key"], help_heading = VALUES)]
+    #[arg(long, value_name = "FILE", requires_all = ["other_regions", "vouch_key"], help_heading = VALUES, hide_short_help = true)]
     pub(crate) vouch_certificate: Option<PathBuf>,
     /// The key of that certificate
-    #[arg(long, value_name = "FILE", requires = "vouch_certificate", help_heading = VALUES)]
+    #[arg(long, value_name = "FILE", requires = "vouch_certificate", help_heading = VALUES, hide_short_help = true)]
     pub(crate) vouch_key: Option<PathBuf>,
     /// The signed list of regions, from `antiphon region init`, `add` or `export`. It supplies the
     /// gateway's names, the other regions, and the keys that may change the list
-    #[arg(long, value_name = "FILE", conflicts_with = "names", help_heading = OTHER)]
+    #[arg(long, value_name = "FILE", conflicts_with = "names", help_heading = OTHER, hide_short_help = true)]
     pub(crate) join: Option<PathBuf>,
     /// Accept the list only if it has this fingerprint
-    #[arg(long, value_name = "TEXT", requires = "join", help_heading = OTHER)]
+    #[arg(long, value_name = "TEXT", requires = "join", help_heading = OTHER, hide_short_help = true)]
     pub(crate) fingerprint: Option<String>,
     /// Make the region a site of this hub: it dials only the hub, and needs no open port. Its
     /// seeds are the hub's gateways in the list, or those of --seed; may be repeated
-    #[arg(long, value_name = "REGION", help_heading = OTHER)]
+    #[arg(long, value_name = "REGION", help_heading = OTHER, hide_short_help = true)]
     pub(crate) hub: Vec<RegionId>,
     /// A gateway of another region; may be repeated
-    #[arg(long, value_name = "HOST:PORT", help_heading = OTHER)]
+    #[arg(long, value_name = "HOST:PORT", help_heading = OTHER, hide_short_help = true)]
     pub(crate) seed: Vec<Endpoint>,
     /// The region and host name of another gateway whose certificate contains no antiphon:// URI;
     /// may be repeated
-    #[arg(long = "name", value_name = "REGION=DNS", value_parser = name, help_heading = OTHER)]
+    #[arg(long = "name", value_name = "REGION=DNS", value_parser = name, help_heading = OTHER, hide_short_help = true)]
     pub(crate) names: Vec<(RegionId, String)>,
 }
 
@@ -118,57 +122,63 @@ pub struct Args {
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
 #[group(requires = "install", conflicts_with_all = ["file", "join", "seed", "hub", "names"])]
 pub(crate) struct PeerArgs {
-    /// Another region and all its broker machines, named as in their certificates; may be repeated.
-    /// Other values then come from Choria's and Puppet's files. A later run adds to the earlier ones
+    /// Another region and all its brokers
+    ///
+    /// Name the machines as their certificates do. May be repeated, and a later run adds to the
+    /// earlier ones.
     #[arg(long, value_name = "REGION=HOST,...", value_parser = peer, help_heading = JOIN)]
     pub(crate) peer: Vec<Peer>,
-    /// The CA of a region that has its own, best followed by its CRL; may be repeated. The gateway
-    /// then asks this region's Puppet CA for a certificate to vouch for these callers
+    /// The CA of a region that has its own
+    ///
+    /// The file should also contain its CRL. May be repeated. The gateway then asks this region's
+    /// Puppet CA for a certificate to vouch for these callers.
     #[arg(long, value_name = "REGION=FILE", value_parser = peer_ca, help_heading = JOIN)]
     pub(crate) peer_ca: Vec<(RegionId, PathBuf)>,
     /// Ask the Puppet CA for a certificate HOST.antiphon, and use it instead of the agent's. Needed on
     /// a Puppet Server, whose key may sign certificates. An installed gateway switches in a second run
-    #[arg(long, help_heading = JOIN)]
+    #[arg(long, help_heading = JOIN, hide_short_help = true)]
     pub(crate) own_certificate: bool,
-    /// Remove another region, or a broker machine of any region; may be repeated
+    /// Remove another region, or a broker
+    ///
+    /// The broker may be in any region. May be repeated.
     #[arg(long, value_name = "REGION|HOST", value_delimiter = ',', help_heading = LATER)]
     pub(crate) remove: Vec<String>,
     /// Where callers of other CAs keep their names, accept only those in this machine's
     /// certname_whitelist, as a new installation does
-    #[arg(long, help_heading = LATER)]
+    #[arg(long, help_heading = LATER, hide_short_help = true)]
     pub(crate) apply_whitelist: bool,
     /// Replace the key and the certificate to vouch with
-    #[arg(long, conflicts_with = "vouch_certificate", help_heading = LATER)]
+    #[arg(long, conflicts_with = "vouch_certificate", help_heading = LATER, hide_short_help = true)]
     pub(crate) renew_vouch: bool,
     /// Replace the key and the certificate of --own-certificate
-    #[arg(long, help_heading = LATER)]
+    #[arg(long, help_heading = LATER, hide_short_help = true)]
     pub(crate) renew_certificate: bool,
     /// The configuration of Choria's broker [default: /etc/choria/broker.conf]
-    #[arg(long, value_name = "FILE", help_heading = VALUES)]
+    #[arg(long, value_name = "FILE", help_heading = VALUES, hide_short_help = true)]
     pub(crate) choria_config: Option<PathBuf>,
     /// The name in this machine's certificate [default: the broker's identity]
-    #[arg(long, value_name = "NAME", value_parser = host, help_heading = VALUES)]
+    #[arg(long, value_name = "NAME", value_parser = host, help_heading = VALUES, hide_short_help = true)]
     pub(crate) host: Option<String>,
     /// The other broker machines of this region [default: the peers of the broker]
-    #[arg(long, value_name = "HOST,...", value_delimiter = ',', value_parser = host, help_heading = VALUES)]
+    #[arg(long, value_name = "HOST,...", value_delimiter = ',', value_parser = host, help_heading = VALUES, hide_short_help = true)]
     pub(crate) sibling: Vec<String>,
     /// The list of revoked certificates [default: that of Puppet's agent]
-    #[arg(long, value_name = "FILE", help_heading = VALUES)]
+    #[arg(long, value_name = "FILE", help_heading = VALUES, hide_short_help = true)]
     pub(crate) crl: Option<PathBuf>,
     /// Use no list of revoked certificates for links
-    #[arg(long, conflicts_with = "crl", help_heading = VALUES)]
+    #[arg(long, conflicts_with = "crl", help_heading = VALUES, hide_short_help = true)]
     pub(crate) no_crl: bool,
     /// Use no monitoring port
-    #[arg(long, conflicts_with = "monitor", help_heading = VALUES)]
+    #[arg(long, conflicts_with = "monitor", help_heading = VALUES, hide_short_help = true)]
     pub(crate) no_monitors: bool,
     /// The Puppet CA to ask for certificates [default: that of Puppet's agent]
-    #[arg(long, value_name = "HOST[:PORT]", value_parser = puppet_ca, help_heading = VALUES)]
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = puppet_ca, help_heading = VALUES, hide_short_help = true)]
     pub(crate) puppet_ca: Option<Endpoint>,
     /// The name of the certificate to vouch with [default: HOST.privileged.mcollective]
-    #[arg(long, value_name = "NAME", value_parser = host, help_heading = VALUES)]
+    #[arg(long, value_name = "NAME", value_parser = host, help_heading = VALUES, hide_short_help = true)]
     pub(crate) vouch_name: Option<String>,
     /// The time to wait until a requested certificate is signed [default: 10m]
-    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, help_heading = VALUES)]
+    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, help_heading = VALUES, hide_short_help = true)]
     pub(crate) wait: Option<Duration>,
 }
 

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use antiphon_admin::{DialCause, Report};
-use antiphon_core::{Endpoint, RegionId};
+use antiphon_admin::{DialCause, Fault, Report};
+use antiphon_core::{AbsenceCause, Endpoint, RegionId};
 use antiphon_gateway::{
     config::Config,
     preflight::{self, SeedResult},
@@ -37,7 +37,7 @@ pub(crate) enum LinkState {
 /// The reason why there is no link with a gateway.
 pub(crate) struct LinkFailure {
     pub(crate) cause: DialCause,
-    reason: String,
+    pub(crate) reason: String,
 }
 
 impl Link {
@@ -90,6 +90,16 @@ impl LinkFailure {
         };
         format!("{address}: {}. {cure}", clean_line(&self.reason))
     }
+}
+
+/// Returns the region of a fault that only shows that the region's gateways are not installed yet.
+pub(crate) fn awaited_region<'a>(fault: &Fault<'a>, links: &[Link]) -> Option<&'a RegionId> {
+    let Fault::NoRoute(view) = *fault else { return None };
+    let mut links = links.iter().filter(|link| link.region == view.region).peekable();
+    let is_awaited = view.absence?.cause == AbsenceCause::NeverLinked
+        && links.peek().is_some()
+        && links.all(|link| link.failure() == Some(DialCause::NotListening));
+    is_awaited.then_some(&view.region)
 }
 
 /// Makes a TLS handshake with each address, and returns the failure of each.

@@ -21,6 +21,7 @@ use super::{
     folder::{self, Folder},
     is_there,
     record::Record,
+    removal::hosts_by_region,
     stop, warn,
 };
 use crate::Failure;
@@ -39,7 +40,7 @@ pub(crate) struct Machine {
 
 /// The source of the gateway's values.
 pub(crate) enum Values {
-    /// Choria's and Puppet's files, and the options of all runs: `--peer`.
+    /// Choria's and Puppet's files, and the options of all runs: `--peer`, or `--region` alone.
     Peering(Box<Peering>),
     /// The options of a first run with `--join` or `--seed`.
     Given(Box<Answers>),
@@ -62,12 +63,22 @@ impl Machine {
             loaded => loaded?,
         };
 
-        let values = if previous.is_some() || args.peers != PeerArgs::default() {
+        // Without a broker here, the command asks for the values instead.
+        let names_only_region = continued.is_none()
+            && args.region.is_some()
+            && args.certificate.is_none()
+            && !args.joins_without_peer()
+            && choria::has_broker_file();
+        let values = if previous.is_some() || args.peers != PeerArgs::default() || names_only_region
+        {
             if args.joins_without_peer() {
                 return Err(is_there(&file));
             }
             if continued.is_some() && previous.is_none() {
                 return Err(lacks_peering(args, folder));
+            }
+            if let Some(before) = before.as_ref().filter(|_| args.force) {
+                require_peers_again(args, before)?;
             }
             folder.require_protected()?;
             let peering = Box::pin(Peering::read(args, folder, previous.zip(continued))).await?;
@@ -110,6 +121,18 @@ fn installed(args: &Args, folder: &Folder) -> Result<Option<DocumentMut>, Failur
     }
     warn(format_args!("{} is not valid TOML, so all its settings are dropped", file.display()));
     Ok(Some(DocumentMut::new()))
+}
+
+/// Fails if `--force` would cut the region off, because the operator has left out every `--peer`.
+fn require_peers_again(args: &Args, before: &DocumentMut) -> Result<(), Failure> {
+    let has_others = hosts_by_region(before).len() > 1 || before.contains_key("regions");
+    if args.peers.peer.is_empty() && has_others {
+        return Err(stop(
+            "missing: --peer REGION=HOST, because --force forgets the other regions. To leave them, \
+             use --remove REGION without --force",
+        ));
+    }
+    Ok(())
 }
 
 /// Returns the error for an option that needs an installation with `--peer`.

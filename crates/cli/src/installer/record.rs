@@ -162,9 +162,6 @@ impl Options {
 
     /// Checks the peers against each other and against the name of the gateway's own region.
     pub(crate) fn check_peers(&self, own: &RegionId) -> Result<(), Failure> {
-        if self.peers.is_empty() && self.removed.is_empty() {
-            return Err(stop("missing: --peer REGION=HOST, a broker machine of the other region"));
-        }
         if self.peers.contains_key(own) {
             return Err(stop(format_args!(
                 "--region and --peer both name {own}: give each data centre its own name, this one \

@@ -4,6 +4,8 @@ pub(super) mod advice;
 mod callers;
 pub(super) mod commands;
 pub(super) mod difference;
+pub(super) mod steps;
+pub(super) mod unadmitted;
 
 use std::collections::BTreeSet;
 
@@ -11,10 +13,9 @@ use antiphon_admin::{DialCause, Fault, Report, Severity};
 use antiphon_gateway::config::Config;
 
 use super::{
-    AGAIN,
     apply::{Running, Written},
     folder,
-    links::{Link, LinkState, linked_addresses},
+    links::{Link, LinkState, awaited_region},
     plan::{Plan, Run},
     read::peering::Peering,
     removal::plain_host,
@@ -23,7 +24,7 @@ use super::{
 use crate::{
     Exit,
     output::{human, screen::message, text::clean_line},
-    resource::finding::{Finding, findings},
+    resource::finding::Finding,
 };
 
 /// Prints the changes of an installed gateway's files, and the warnings about them.
@@ -94,7 +95,9 @@ pub(super) fn show_result(plan: &Plan<'_>, config: &Config, running: Option<&Run
             config,
             reload.map(|reload| &reload.before).into_iter().chain([&running.report]),
         );
-        show_next_steps(peering, running);
+        let notes = unadmitted::notes(peering, running);
+        notes.iter().for_each(|note| message(clean_line(note)));
+        steps::describe(peering, running).iter().for_each(message);
     }
     message("When all gateways run: antiphon check");
     advice::warnings(plan, config).iter().for_each(warn);
@@ -103,13 +106,24 @@ pub(super) fn show_result(plan: &Plan<'_>, config: &Config, running: Option<&Run
         None => config.warnings.iter().for_each(warn),
     }
     let Some(running) = running else { return Exit::Good };
-    for finding in
-        findings(&running.report).iter().filter(|finding| finding.severity == Severity::Problem)
-    {
-        message(clean_line(&format!("{gateway}: {} (problem)", finding.text)));
-    }
+    faults(running).iter().for_each(|line| message(clean_line(line)));
     let mut causes = running.links.iter().filter_map(Link::failure);
     if causes.all(|cause| cause == DialCause::NotListening) { Exit::Good } else { Exit::Problem }
+}
+
+/// Returns a line for each problem of the gateway, and for each region that is not installed yet.
+pub(super) fn faults(Running { report, links, .. }: &Running) -> Vec<String> {
+    let describe = |fault: &Fault<'_>| {
+        if let Some(region) = awaited_region(fault, links) {
+            return Some(format!(
+                "Waiting for {region}. Until it has linked, Antiphon's client reports it as missing."
+            ));
+        }
+        let finding = Finding::at(fault, &report.daemon.settings);
+        (finding.severity == Severity::Problem)
+            .then(|| format!("{}: {} (problem)", report.core.gateway, finding.text))
+    };
+    report.faults().iter().filter_map(describe).collect()
 }
 
 fn show_links(peering: &Peering, links: &[Link]) {
@@ -143,33 +157,5 @@ fn show_unnamed<'a>(peering: &Peering, config: &Config, reports: impl Iterator<I
             let finding = Finding::at(&fault, &report.daemon.settings);
             message(format_args!("This gateway {}", clean_line(&finding.text)));
         }
-    }
-}
-
-fn show_next_steps(peering: &Peering, Running { report, links, .. }: &Running) {
-    use DialCause::{NotListening, OurCaRejected, OurNameRejected, Unreachable};
-    // A new name that is wrong, but exists in DNS, looks like a gateway that is not installed yet.
-    let is_doubtful = |link: &Link| match link.failure() {
-        Some(NotListening) => true,
-        cause => cause == Some(Unreachable) && peering.is_new(&link.region, &link.address),
-    };
-    let waiting = links.iter().filter(|link| {
-        is_doubtful(link) || matches!(link.failure(), Some(OurCaRejected | OurNameRejected))
-    });
-    for region in waiting.map(|link| &link.region).collect::<BTreeSet<_>>() {
-        message(commands::for_peer(peering, region));
-    }
-    if links.iter().any(is_doubtful) {
-        message(format_args!(
-            "If a host in --peer is wrong: {AGAIN} --remove WRONG --peer REGION=RIGHT"
-        ));
-    }
-    if peering.previous.is_none()
-        && linked_addresses(report, &peering.region).len() < peering.site.siblings.len()
-    {
-        message(format_args!(
-            "Run the same command on each broker machine of {} that has no gateway yet.",
-            peering.region
-        ));
     }
 }

@@ -4,6 +4,8 @@ mod guards;
 mod later;
 mod lost_nodes;
 mod monitors;
+mod next_steps;
+mod one_region;
 mod renames;
 mod sequences;
 mod trust;
@@ -225,17 +227,6 @@ async fn command_for_the_peer_names_the_whole_cluster_and_its_ca() {
 }
 
 #[tokio::test]
-async fn advice_for_the_peer_names_an_unusual_port() {
-    let machine = Machine::new("");
-    let plan = machine.plan("--region eu --peer us=a.example.net,b.example.net:443").await.unwrap();
-
-    let text = commands::for_peer(&plan.peering.unwrap(), &"us".parse().unwrap());
-
-    assert!(text.ends_with("On b.example.net, add: --advertise b.example.net:443"), "{text}");
-    assert_eq!(text.matches("--advertise").count(), 1, "{text}");
-}
-
-#[tokio::test]
 async fn peer_ca_with_an_older_crl_is_refused() {
     let machine = Machine::new("");
     let other = Authority::new("Puppet CA: us");
@@ -339,7 +330,7 @@ async fn other_configuration_is_replaced_only_by_force() {
 }
 
 #[test]
-fn help_begins_with_joining_two_data_centres() {
+fn short_help_has_only_the_common_options() {
     let help = Args::augment_args(clap::Command::new("new")).render_help().to_string();
 
     let first_words = help
@@ -348,7 +339,7 @@ fn help_begins_with_joining_two_data_centres() {
         .filter_map(|line| line.split_whitespace().next());
 
     assert_eq!(
-        Vec::from_iter(first_words.take(4)),
-        ["--install", "--region", "--peer", "--peer-ca"]
+        Vec::from_iter(first_words),
+        ["--install", "--region", "--peer", "--peer-ca", "--observe", "--remove", "--forward"]
     );
 }

@@ -84,6 +84,9 @@ pub struct Config {
     /// The regions that the configuration admits by name. Its data centres are always expected.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub named_regions: BTreeSet<RegionId>,
+    /// True if the configuration admits no other region, and all its seeds are siblings.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_only_region: bool,
     /// The configured costs of links, by the region of the peer. Other costs are measured.
     pub costs: BTreeMap<RegionId, u32>,
     /// Settings for hints and for requests to service agents.
@@ -168,6 +171,7 @@ impl Config {
             may_lose_percent: None,
             is_site: false,
             named_regions: BTreeSet::new(),
+            is_only_region: false,
             costs: BTreeMap::new(),
             hints: HintsConfig::default(),
             origin_key: OriginKey::default(),

@@ -47,6 +47,7 @@ pub(crate) fn settings(config: &Config) -> Settings {
         dial: link.dial.iter().map(|(name, at)| (name.clone(), at.to_string())).collect(),
         named_regions: config.naming.names.keys().cloned().collect(),
         named_hosts: named_hosts(config),
+        is_only_region: config.is_only_region(),
         common_name: config.naming.common_name,
         intake_bytes_max: config.intake_bytes,
         drain_grace: config.drain_grace,

@@ -109,6 +109,9 @@ fn some_seeds(evidence: &PreflightEvidence) -> Outcome {
         if tried.has_list {
             return Outcome::inapplicable("the list of regions has the addresses");
         }
+        if tried.settings.is_only_region {
+            return Outcome::inapplicable("no other region is joined");
+        }
         let finding = tried.seeds.is_empty().then(|| Finding::warning("[link] seeds is empty"));
         Outcome::of(finding, seeds(tried))
     })

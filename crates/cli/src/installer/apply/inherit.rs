@@ -10,7 +10,7 @@ use antiphon_gateway::config::{self, Config};
 use tokio::time::sleep;
 use toml_edit::DocumentMut;
 
-use super::service;
+use super::{ANSWER_TIMEOUT, service};
 use crate::{
     Failure,
     installer::{
@@ -27,7 +27,6 @@ use crate::{
 
 /// The time for a gateway to find a running sibling through its peers.
 const FIND_TIMEOUT: Duration = Duration::from_secs(20);
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A setting on which the gateways of a region must agree.
 #[derive(Clone, Copy)]

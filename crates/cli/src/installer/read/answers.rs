@@ -264,8 +264,8 @@ impl Answers {
 /// Returns a hint about `--peer`, if the operator installs without having chosen another way.
 fn peer_hint(args: &Args) -> Option<&'static str> {
     (args.install && args.certificate.is_none() && args.join.is_none()).then_some(
-        "On the machine of Choria's broker, give only --region NAME and --peer REGION=HOST instead. \
-         With --force, repeat the options of earlier runs too",
+        "On the machine of Choria's broker, give only --region NAME instead, and --peer REGION=HOST \
+         for each other region. With --force, repeat the options of earlier runs too",
     )
 }
 

@@ -43,6 +43,11 @@ pub(crate) struct Choria {
 /// The settings of one file and of `plugin.d`; none if the file does not exist.
 pub(crate) struct ChoriaFile(Settings);
 
+/// Returns true if the configuration of Choria's broker is in its usual place.
+pub(super) fn has_broker_file() -> bool {
+    Path::new(BROKER_FILE).exists()
+}
+
 impl Choria {
     /// Reads the files. Fails if they describe no broker, unless the operator has named one.
     pub(crate) fn read(options: &Options) -> Result<Self, Failure> {

@@ -121,10 +121,24 @@ impl Peering {
         [&self.region].into_iter().chain(self.options.peers.keys())
     }
 
+    /// Returns the siblings and the hosts of all peers, each with its region.
+    pub(crate) fn other_hosts(&self) -> impl Iterator<Item = (&RegionId, &str)> {
+        let siblings = self.site.siblings.iter().map(|host| (&self.region, host.as_str()));
+        siblings.chain(self.options.gateways().map(|(region, gateway)| (region, gateway.host())))
+    }
+
     /// Returns the siblings' addresses for links, on the assumption that they use this gateway's port.
     pub(crate) fn sibling_addresses(&self) -> Vec<Endpoint> {
         let hosts = self.site.siblings.iter();
         hosts.filter_map(|host| args::address(host, self.advertise.port()).ok()).collect()
+    }
+
+    /// Returns the gateways to dial. Siblings find each other through other regions, if there are any.
+    pub(crate) fn seeds(&self) -> Vec<Endpoint> {
+        if self.options.peers.is_empty() {
+            return self.sibling_addresses();
+        }
+        self.options.gateways().map(|(_, gateway)| gateway.clone()).collect()
     }
 
     /// Returns the state for the next run.

@@ -89,7 +89,13 @@ fn cure_for_no_monitors(peering: &Peering) -> String {
 fn reach(plan: &Plan<'_>, config: &Config) -> String {
     let regions = match config.naming.names.len() {
         _ if plan.has_list() || plan.peering.is_none() => "all regions",
-        1 => return "The gateway has no other region, so no request crosses.".to_owned(),
+        1 => {
+            return format!(
+                "No other region is joined, so no request crosses. Antiphon's client asks the \
+                 gateway which nodes a command has missed.\n  \
+                 To join a region:  {AGAIN} --peer REGION=HOST"
+            );
+        }
         2 => "both regions",
         _ => "all regions",
     };

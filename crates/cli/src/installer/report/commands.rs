@@ -8,10 +8,7 @@ use crate::{
         AGAIN,
         folder::ca_name,
         plan::Plan,
-        read::{
-            peer_ca::EXPORT,
-            peering::{FABRIC_DEFAULT, Peering},
-        },
+        read::peering::{FABRIC_DEFAULT, Peering},
     },
     output::{CommandLine, human},
 };
@@ -37,47 +34,12 @@ pub(crate) fn for_own_certificate(plan: &Plan<'_>, peering: &Peering) -> String 
     text
 }
 
-/// Returns the steps that make the brokers of a peer link with this region.
-pub(crate) fn for_peer(peering: &Peering, peer: &RegionId) -> String {
-    let mut text = String::new();
-    if peering.options.own_cas.contains(peer) {
-        text = format!(
-            "Make this public file on this region's Puppet Server, and copy it to the brokers of {peer}:\n  {EXPORT} > {}\n",
-            ca_name(&peering.region)
-        );
-    }
-    let command = peer_command(peering, peer);
-    text += &format!("As root on each broker machine of {peer}, run:\n  {command}");
-    for (region, gateway) in peering.options.gateways() {
-        if region == peer && gateway.port() != LINK_PORT {
-            text += &format!("\nOn {}, add: --advertise {gateway}", gateway.host());
-        }
-    }
-    text
-}
-
+/// Returns the command that installs the gateways of a peer.
 pub(crate) fn peer_command(peering: &Peering, peer: &RegionId) -> CommandLine {
     let options = &peering.options;
     let mut line = CommandLine::new(AGAIN).option("--region", peer);
     for region in peering.regions().filter(|region| *region != peer) {
-        let hosts: Vec<_> = match options.peers.get(region) {
-            // The region is left only with hosts that the operator has added by hand.
-            Some(gateways) if gateways.is_empty() => continue,
-            Some(gateways) => gateways
-                .iter()
-                .map(|gateway| with_port(&options.certname(gateway.host()), gateway))
-                .collect(),
-            None => peering
-                .site
-                .hosts()
-                .iter()
-                .map(|host| with_port(&options.certname(host), &peering.advertise))
-                .collect(),
-        };
-        line = line.option("--peer", format_args!("{region}={}", hosts.join(",")));
-        if authorities(peering, region) != authorities(peering, peer) {
-            line = line.option("--peer-ca", format_args!("{region}={}", ca_name(region)));
-        }
+        line = admit(line, peering, region, peer);
     }
     if peering.fabric() != FABRIC_DEFAULT {
         line = line.option("--fabric", peering.fabric());
@@ -97,6 +59,39 @@ pub(crate) fn peer_command(peering: &Peering, peer: &RegionId) -> CommandLine {
     line
 }
 
+/// Adds the options with which a gateway of the region `at` admits another region.
+pub(super) fn admit(
+    line: CommandLine,
+    peering: &Peering,
+    region: &RegionId,
+    at: &RegionId,
+) -> CommandLine {
+    let options = &peering.options;
+    let hosts: Vec<_> = match options.peers.get(region) {
+        // The region is left only with hosts that the operator has added by hand.
+        Some(gateways) if gateways.is_empty() => return line,
+        Some(gateways) => gateways
+            .iter()
+            .map(|gateway| with_port(&options.certname(gateway.host()), gateway))
+            .collect(),
+        None => peering
+            .site
+            .hosts()
+            .iter()
+            .map(|host| with_port(&options.certname(host), &peering.advertise))
+            .collect(),
+    };
+    let line = line.option("--peer", format_args!("{region}={}", hosts.join(",")));
+    if have_one_ca(peering, region, at) {
+        return line;
+    }
+    line.option("--peer-ca", format_args!("{region}={}", ca_name(region)))
+}
+
+pub(super) fn have_one_ca(peering: &Peering, region: &RegionId, other: &RegionId) -> bool {
+    authorities(peering, region) == authorities(peering, other)
+}
+
 /// Returns the fingerprints of a region's CAs; `None` if it has the CA of this machine.
 fn authorities(peering: &Peering, region: &RegionId) -> Option<String> {
     let peer = peering.peer_cas.iter().find(|peer| peer.region == *region)?;
@@ -104,7 +99,7 @@ fn authorities(peering: &Peering, region: &RegionId) -> Option<String> {
 }
 
 /// Returns a host with the port of `address`, unless that is the default.
-fn with_port(host: &str, address: &Endpoint) -> String {
+pub(super) fn with_port(host: &str, address: &Endpoint) -> String {
     match address.port() {
         LINK_PORT => host.to_owned(),
         port => format!("{host}:{port}"),

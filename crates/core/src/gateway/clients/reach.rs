@@ -81,7 +81,7 @@ impl Answering<'_> {
             }
             // Without its files, a gateway takes all listed regions for new. Only sites may all be.
             let expects_others = if never_joined.is_empty() {
-                gateway.members.expects_other_regions(&gateway.siblings, gateway.now)
+                gateway.members.expects_other_regions(&gateway.siblings, gateway.view())
             } else {
                 never_joined.iter().any(|region| !gateway.config.spokes.contains(region))
             };

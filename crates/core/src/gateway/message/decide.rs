@@ -207,7 +207,7 @@ impl Decider<'_> {
         let is_for_own_node = accepted.is_none() && self.is_for_own_node(asked, &candidates);
         let is_cut_off = candidates.iter().all(|candidate| candidate.region == self.view.me.region)
             && self.rules.forwards(&asked.head.collective, self.view.config)
-            && self.members.expects_other_regions(self.siblings, self.view.now);
+            && self.members.expects_other_regions(self.siblings, self.view);
         Decision { rejected: None, candidates, is_for_own_node, expected, is_cut_off }
     }
 

@@ -58,7 +58,7 @@ impl Rules {
             membership: Membership::new(config),
             inflow: Inflow::default(),
             comparisons: Comparisons::default(),
-            start: Start::new(now.mono),
+            start: Start::new(config, now.mono),
         }
     }
 

@@ -208,6 +208,35 @@ fn named_region_that_never_linked_is_missed_until_its_name_is_removed() {
 }
 
 #[test]
+fn drops_for_a_named_region_are_lost_only_until_and_after_its_first_link() {
+    let mut bench = Bench::unlinked(naming(&["eu", "us"]));
+    let drops = |bench: &Bench| {
+        let [view] = bench.gateway.snapshot(bench.now()).drops.try_into().unwrap();
+        (view.count, view.lost_of(view.last_five_minutes))
+    };
+    ping(&mut bench);
+    assert_eq!(drops(&bench), (1, 1));
+
+    bench.link("us-1", "us");
+    assert_eq!(drops(&bench), (1, 0));
+
+    lose(&mut bench, 1);
+    ping(&mut bench);
+    assert_eq!(drops(&bench), (2, 1));
+}
+
+#[test]
+fn silent_sibling_of_the_only_region_is_no_unreached_region() {
+    for is_only_region in [false, true] {
+        let seeds = vec!["eu-2.example.net:7440".parse().unwrap()];
+        let mut bench = Bench::unlinked(Config { seeds, is_only_region, ..naming(&["eu"]) });
+
+        assert_eq!(ping(&mut bench).is_empty(), is_only_region);
+        assert_eq!(reach::ask(&bench, &[]).is_cut_off, !is_only_region);
+    }
+}
+
+#[test]
 fn named_region_that_is_shut_out_is_not_expected() {
     let mut bench = Bench::with(naming(&["ap"]));
     let shut_out = ["ap".parse().unwrap()].into();

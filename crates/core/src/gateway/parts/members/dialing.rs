@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::{Known, Members, leaves, may_dial};
 use crate::{
-    Action, DialFailure, DialTarget, Endpoint, GatewayId, GatewayState, Member, Now, RegionId,
+    Action, DialFailure, DialTarget, Endpoint, GatewayId, GatewayState, Member, RegionId,
     fabric::dialer::Dialer,
     gateway::{
         parts::{rules::Rules, siblings::Siblings, view::FabricView},
@@ -107,9 +107,10 @@ impl Members {
     }
 
     /// Returns true if there are signs of other regions, even if no advert of theirs has arrived: a
-    /// seed has never answered, or a sibling has reported a route.
-    pub(crate) fn expects_other_regions(&self, siblings: &Siblings, now: Now) -> bool {
-        self.dialer.has_silent_seed() || siblings.has_shown_routes(now.mono)
+    /// seed that may be in one has never answered, or a sibling has reported a route.
+    pub(crate) fn expects_other_regions(&self, siblings: &Siblings, view: FabricView<'_>) -> bool {
+        (!view.config.is_only_region && self.dialer.has_silent_seed())
+            || siblings.has_shown_routes(view.now.mono)
     }
 
     /// Plans the next dial of a peer whose link is lost or suspect.

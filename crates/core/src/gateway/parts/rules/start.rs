@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Rules;
 use crate::{
-    Absence, AbsenceCause, GatewayId, RegionId,
+    Absence, AbsenceCause, Config, GatewayId, RegionId,
     gateway::{
         fabric::peer::Peer,
         parts::{members::Members, view::FabricView},
@@ -30,7 +30,11 @@ pub(crate) enum Start {
 }
 
 impl Start {
-    pub(crate) fn new(now: Duration) -> Self {
+    pub(crate) fn new(config: &Config, now: Duration) -> Self {
+        // Without another region and without a seed, there is no peer to compare with.
+        if config.is_only_region && config.seeds.is_empty() {
+            return Self::Compared;
+        }
         Self::Waiting { until: now + WAIT_MAX, has_answer: false }
     }
 

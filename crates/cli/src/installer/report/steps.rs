@@ -1,0 +1,189 @@
+//! The steps that remain on other machines, in the order that loses no message.
+//!
+//! All running gateways must admit a new one before it starts. Otherwise they drop the answers to its
+//! requests, and its own answers that a third region carries.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antiphon_admin::{DialCause, Settings, Setup};
+use antiphon_core::RegionId;
+
+use super::commands::{admit, have_one_ca, peer_command};
+use crate::{
+    identity::holder::LINK_PORT,
+    installer::{
+        AGAIN,
+        apply::Running,
+        folder::ca_name,
+        links::{Link, linked_addresses},
+        read::{peer_ca::EXPORT, peering::Peering},
+        removal::plain_host,
+    },
+    output::{CommandLine, human},
+};
+
+/// Returns the paragraphs that name each machine that needs a command.
+pub(crate) fn describe(peering: &Peering, running: &Running) -> Vec<String> {
+    let steps = Steps { peering, running };
+    let mut paragraphs = steps.for_running_gateways();
+    let installations = steps.for_new_gateways();
+    let has_order = !paragraphs.is_empty() && !installations.is_empty();
+    paragraphs.extend(installations);
+    if has_order {
+        let numbered = (1..).zip(paragraphs).map(|(number, step)| format!("{number}. {step}"));
+        let order = "\nTake these steps in this order, or answers can be lost:".to_owned();
+        paragraphs = [order].into_iter().chain(numbered).collect();
+    }
+    if running.links.iter().any(|link| steps.may_be_uninstalled(link)) {
+        paragraphs.push(format!(
+            "If a host in --peer is wrong: {AGAIN} --remove WRONG --peer REGION=RIGHT"
+        ));
+    }
+    let linked = linked_addresses(&running.report, &peering.region).len();
+    if peering.previous.is_none() && linked < peering.site.siblings.len() {
+        paragraphs.push(format!(
+            "Run the same command on each broker machine of {} that has no gateway yet: {}",
+            peering.region,
+            human::list(
+                peering.site.siblings.iter().filter(|host| !running.others.contains_key(*host))
+            )
+        ));
+    }
+    paragraphs
+}
+
+struct Steps<'a> {
+    peering: &'a Peering,
+    running: &'a Running,
+}
+
+impl<'a> Steps<'a> {
+    /// Returns the steps that make the running gateways admit the new ones.
+    fn for_running_gateways(&self) -> Vec<String> {
+        // The machines that need the same command share a step.
+        let mut hosts_by_command = BTreeMap::<_, Vec<&str>>::new();
+        let mut by_hand = Vec::new();
+        for (region, host) in self.peering.other_hosts() {
+            let mut lacking = self.lacking_at(region, host);
+            if lacking.is_empty() || self.needs_installation(host) {
+                continue;
+            }
+            if self.settings_of(host).is_some_and(|settings| settings.setup() != Setup::Installer) {
+                by_hand.push(format!(
+                    "Add {} to the configuration of {host}, which the installer has not written: see docs/regions.md",
+                    human::list(lacking)
+                ));
+                continue;
+            }
+            // A gateway finds a new broker of its own cluster in Choria's files.
+            lacking.remove(region);
+            let command = lacking
+                .iter()
+                .fold(CommandLine::new(AGAIN), |line, new| admit(line, self.peering, new, region));
+            let files = self.ca_files(lacking, region);
+            hosts_by_command.entry((command.as_str().to_owned(), files)).or_default().push(host);
+        }
+        let steps = hosts_by_command.into_iter().map(|((command, files), hosts)| {
+            format!("{files}As root on {}, run:\n  {command}", human::list(hosts))
+        });
+        steps.chain(by_hand).collect()
+    }
+
+    /// Returns a step for each region with machines that need the whole command.
+    fn for_new_gateways(&self) -> Vec<String> {
+        let mut by_region = BTreeMap::<&RegionId, Vec<&Link>>::new();
+        for link in self.running.links.iter().filter(|link| self.needs_whole_command(link)) {
+            by_region.entry(&link.region).or_default().push(link);
+        }
+        let steps = by_region.into_iter().map(|(region, links)| {
+            let mut text = format!(
+                "{}As root on {}, run:\n  {}",
+                self.ca_files(self.peering.regions(), region),
+                human::list(links.iter().map(|link| link.address.host())),
+                peer_command(self.peering, region)
+            );
+            for Link { address, .. } in links.iter().filter(|link| link.address.port() != LINK_PORT)
+            {
+                text += &format!("\nOn {}, add: --advertise {address}", address.host());
+            }
+            text
+        });
+        steps.collect()
+    }
+
+    /// Returns the regions with a new host that the gateway on this machine does not admit.
+    fn lacking_at(&self, region: &RegionId, host: &str) -> BTreeSet<&'a RegionId> {
+        let is_lacking = |link: &&Link| {
+            let is_added = self.peering.is_new(&link.region, &link.address);
+            match self.settings_of(host) {
+                Some(settings) => {
+                    (is_added || self.may_be_uninstalled(link)) && !admits(settings, region, link)
+                }
+                // A machine that does not answer is taken to be as this one was before.
+                None => is_added && self.peering.previous.is_some(),
+            }
+        };
+        let others = self.running.links.iter().filter(|link| link.address.host() != host);
+        // The hosts of a region that this run adds are installed together, with one command.
+        let is_new_region = self.peering.previous.as_ref().is_some_and(|last| {
+            *region != self.peering.region && !last.options.peers.contains_key(region)
+        });
+        let others = others.filter(|link| !(is_new_region && link.region == *region));
+        others.filter(is_lacking).map(|link| &link.region).collect()
+    }
+
+    fn settings_of(&self, host: &str) -> Option<&'a Settings> {
+        self.running.others.get(host).map(|report| &report.daemon.settings)
+    }
+
+    fn needs_installation(&self, host: &str) -> bool {
+        let mut links = self.running.links.iter();
+        links.any(|link| link.address.host() == host && self.needs_whole_command(link))
+    }
+
+    fn needs_whole_command(&self, link: &Link) -> bool {
+        self.may_be_uninstalled(link)
+            || matches!(link.failure(), Some(DialCause::OurCaRejected | DialCause::OurNameRejected))
+    }
+
+    /// Returns true if the host seems to have no gateway yet. A new name that is wrong, but exists in
+    /// DNS, looks the same.
+    fn may_be_uninstalled(&self, link: &Link) -> bool {
+        link.failure() == Some(DialCause::NotListening)
+            || (link.failure() == Some(DialCause::Unreachable)
+                && self.peering.is_new(&link.region, &link.address))
+    }
+
+    /// Returns the lines that supply the brokers of the region `at` with the CAs of these regions.
+    fn ca_files<'r>(
+        &self,
+        regions: impl IntoIterator<Item = &'r RegionId>,
+        at: &RegionId,
+    ) -> String {
+        let mut text = String::new();
+        for region in regions.into_iter().filter(|region| !have_one_ca(self.peering, region, at)) {
+            text += &format!(
+                "Make this public file on the Puppet Server of {region}, and copy it to the brokers of {at}:\n  {EXPORT} > {}\n",
+                ca_name(region)
+            );
+        }
+        text
+    }
+}
+
+/// Returns true if a gateway of `region` with these settings admits the host of a link.
+fn admits(settings: &Settings, region: &RegionId, link: &Link) -> bool {
+    let has_host =
+        |names: &[String]| names.iter().any(|name| plain_host(name) == link.address.host());
+    if settings.named_hosts.is_empty() {
+        // A signed list or URIs decide there, which no command of the installer changes.
+        true
+    } else if link.region == *region {
+        has_host(&settings.named_hosts)
+    } else if settings.setup() == Setup::Manual {
+        // A file that is written by hand needs no seed for each host.
+        settings.named_regions.contains(&link.region)
+    } else {
+        has_host(&settings.seeds)
+    }
+}

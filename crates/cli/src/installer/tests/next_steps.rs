@@ -1,0 +1,158 @@
+//! What a run prints about other machines.
+
+use antiphon_admin::{DialCause, Report, Setup};
+use antiphon_core::{Absence, AbsenceCause};
+
+use super::*;
+use crate::installer::{
+    apply::Running,
+    links::{Link, LinkFailure, LinkState},
+    read::peering::Peering,
+    report::{steps, unadmitted},
+};
+
+const ADD_AP: &str = "--peer ap=broker.ap.example.net";
+const US: &str = "broker.us.example.net";
+
+fn report_with_seeds(seeds: &[&str]) -> Report {
+    let mut report: Report =
+        serde_json::from_slice(include_bytes!("../../../tests/golden/report.json")).unwrap();
+    let settings = &mut report.daemon.settings;
+    settings.setup = Some(Setup::Installer);
+    settings.named_hosts = vec![US.to_owned()];
+    settings.seeds = seeds.iter().map(|host| format!("{host}:7440")).collect();
+    report
+}
+
+/// Returns a gateway that has links with all peers, except for those of a region without gateways.
+fn running(peering: &Peering, uninstalled: &str) -> Running {
+    let links = peering.options.gateways().map(|(region, address)| {
+        let state = if region.as_str() == uninstalled {
+            LinkState::Failed(LinkFailure { cause: DialCause::NotListening, reason: String::new() })
+        } else {
+            LinkState::Up
+        };
+        Link { region: region.clone(), address: address.clone(), state }
+    });
+    Running {
+        report: report_with_seeds(&[]),
+        reload: None,
+        links: links.collect(),
+        others: [].into(),
+    }
+}
+
+async fn peering(machine: &Machine, options: &str) -> Box<Peering> {
+    machine.plan(options).await.unwrap().peering.unwrap()
+}
+
+#[tokio::test]
+async fn third_region_starts_after_all_others_admit_it() {
+    let machine = Machine::new("");
+    machine.install(&format!("{JOIN} --sibling b2.example.net")).await;
+    let peering = peering(&machine, ADD_AP).await;
+
+    let steps = steps::describe(&peering, &running(&peering, "ap"));
+
+    assert_eq!(
+        steps[1..3],
+        [
+            "1. As root on b2.example.net, broker.us.example.net, run:\n  \
+             antiphon config new --install --peer ap=broker.ap.example.net",
+            "2. As root on broker.ap.example.net, run:\n  antiphon config new --install --region ap \
+             --peer eu=b2.example.net,broker.eu.example.net --peer us=broker.us.example.net",
+        ]
+    );
+}
+
+#[tokio::test]
+async fn machine_is_named_until_it_admits_the_new_region() {
+    let machine = Machine::new("");
+    machine.install(&format!("{JOIN} {ADD_AP}")).await;
+    let peering = peering(&machine, "").await;
+    for (seeds, setup, step) in [
+        (&[][..], Setup::Installer, "1. As root on broker.us.example.net, run"),
+        (&[], Setup::Chart, "1. Add ap to the configuration of broker.us.example.net"),
+        (&["broker.ap.example.net"], Setup::Installer, "As root on broker.ap.example.net, run"),
+    ] {
+        let mut running = running(&peering, "ap");
+        let mut us = report_with_seeds(seeds);
+        us.daemon.settings.setup = Some(setup);
+        running.others.insert(US.to_owned(), us);
+
+        let steps = steps::describe(&peering, &running);
+
+        assert!(steps.iter().any(|line| line.starts_with(step)), "{steps:?}");
+    }
+}
+
+#[tokio::test]
+async fn steps_supply_the_ca_of_a_new_region_to_the_others() {
+    let machine = Machine::new("");
+    machine.install(JOIN).await;
+    let options = machine.with_ca("ap", &Authority::new("Puppet CA: ap").pem());
+    let peering = peering(&machine, &options).await;
+
+    let steps = steps::describe(&peering, &running(&peering, "ap"));
+
+    assert!(steps[1].contains("Server of ap, and copy it to the brokers of us"), "{steps:?}");
+    assert!(steps[1].ends_with("--peer-ca ap=ap-ca.pem"), "{steps:?}");
+    assert!(steps[2].contains("> eu-ca.pem") && steps[2].contains("> us-ca.pem"), "{steps:?}");
+}
+
+#[tokio::test]
+async fn step_for_the_peer_names_an_unusual_port() {
+    let machine = Machine::new("");
+    let peering = peering(&machine, "--region eu --peer us=a.example.net,b.example.net:443").await;
+
+    let text = steps::describe(&peering, &running(&peering, "us")).remove(0);
+
+    assert!(text.ends_with("On b.example.net, add: --advertise b.example.net:443"), "{text}");
+    assert_eq!(text.matches("--advertise").count(), 1, "{text}");
+}
+
+#[tokio::test]
+async fn region_that_is_not_installed_yet_is_awaited_and_no_problem() {
+    let machine = Machine::new("");
+    let peering = peering(&machine, JOIN).await;
+    for (cause, start) in
+        [(AbsenceCause::NeverLinked, "Waiting for us"), (AbsenceCause::Stopped, "eu-1: region us")]
+    {
+        let mut running = running(&peering, "us");
+        let regions = &mut running.report.core.regions;
+        let us = regions.iter_mut().find(|view| view.region.as_str() == "us").unwrap();
+        us.route = None;
+        us.absence = Some(Absence { since: running.report.at, cause, is_away: false });
+
+        let mut lines = report::faults(&running);
+
+        lines.retain(|line| line.contains("for us") || line.contains("region us is"));
+        assert!(lines.len() == 1 && lines[0].starts_with(start), "{lines:?}");
+    }
+}
+
+#[tokio::test]
+async fn rebuilt_gateway_notes_later_regions_but_no_sites() {
+    let machine = Machine::new("");
+    let peering = peering(&machine, JOIN).await;
+    let mut running = running(&peering, "");
+    let mut us = report_with_seeds(&[]);
+    us.core.links.retain(|link| link.region.as_str() == "eu");
+    us.core.region = "us".parse().unwrap();
+    for region in ["later", "shop"] {
+        let mut link = us.core.links[0].clone();
+        link.region = region.parse().unwrap();
+        link.endpoint = format!("broker.{region}.example.net:7440");
+        let mut view = us.core.regions[0].clone();
+        view.region = link.region.clone();
+        view.spoke = region == "shop";
+        us.core.links.push(link);
+        us.core.regions.push(view);
+    }
+    running.others.insert(US.to_owned(), us);
+
+    let [note] = unadmitted::notes(&peering, &running).try_into().unwrap();
+
+    assert!(note.starts_with("note: gateways of us link with region later"), "{note}");
+    assert!(note.ends_with("--install --peer later=broker.later.example.net"), "{note}");
+}
