@@ -19,4 +19,7 @@ pub use limit::{FileKind, read_bytes};
 pub use replace::replace_file;
 pub use toml::{PATTERNS_IN_TOML, control_character, line_at, toml_problem};
 pub use value::untyped_value;
-pub use yaml::{Yaml, YamlError, YamlKey, YamlNode, merged, yaml_documents};
+pub use yaml::{
+    Yaml, YamlError, YamlKey, YamlLimits, YamlNode, YamlToken, merged, yaml_documents,
+    yaml_documents_within, yaml_tokens,
+};

@@ -3,19 +3,19 @@
 //! Other libraries convert values while they read. That changes texts that look like numbers: the git
 //! hash `1234e5` becomes 123400000, and the version `1.10` becomes 1.1.
 
+mod documents;
+mod events;
 mod typed;
 
-use std::collections::BTreeMap;
-
-use saphyr_parser::{Event, Parser, ScalarStyle, StrInput, Tag};
 use serde_json::{Map, Value};
+
+pub use documents::{YamlLimits, yaml_documents, yaml_documents_within};
+pub use events::{YamlToken, yaml_tokens};
 
 use crate::untyped_value;
 
-/// The limit for nested lists and maps.
-const DEPTH_MAX: usize = 100;
-/// The limit for values that a document repeats with aliases (`*name`).
-const COPIES_MAX: usize = 1_000_000;
+/// The reason of the error for a document that exceeds a limit on its size.
+const TOO_LARGE: &str = "the document has too many values";
 /// The key that adds the entries of other maps (<https://yaml.org/type/merge.html>).
 const MERGE: &str = "<<";
 
@@ -69,12 +69,12 @@ impl std::fmt::Display for YamlError {
 
 impl std::error::Error for YamlError {}
 
-/// Reads the documents in a text. An empty text has no documents. The first error is the last item.
-pub fn yaml_documents(text: &str) -> impl Iterator<Item = Result<YamlNode, YamlError>> {
-    Documents { text, parser: Some(Parser::new_from_str(text)) }
-}
-
 impl YamlError {
+    /// Returns true if the document may be valid, but exceeds a limit on its size.
+    pub fn is_too_large(&self) -> bool {
+        self.reason == TOO_LARGE
+    }
+
     /// Returns the error of a parser, or its cause: texts from web pages have no-break spaces, which
     /// do not separate a key from its value. The parser only notices a line after that.
     pub fn in_text(text: &str, line: usize, reason: &str) -> Self {
@@ -105,9 +105,12 @@ impl Yaml {
             Self::Quoted(text) => Value::String(text),
             Self::List(elements) => elements.into_iter().map(YamlNode::into_value).collect(),
             Self::Map(entries) => {
-                let entries = merged(entries).into_iter();
-                let entries = entries.map(|(key, value)| (key.text, value.into_value()));
-                Value::Object(entries.collect::<Map<_, _>>())
+                // `collect` would first make a sorted copy of all entries.
+                let mut fields = Map::new();
+                for (key, value) in merged(entries) {
+                    fields.insert(key.text, value.into_value());
+                }
+                Value::Object(fields)
             }
             Self::Tagged(tag, value) => match (tag.as_str(), *value) {
                 ("str", Self::Plain(text)) => Value::String(text),
@@ -129,9 +132,11 @@ fn plain_value(text: &str) -> Value {
 /// Returns the entries of a map, with those of its merge keys (`<<`) first. The map's own entries
 /// override them, and earlier maps in a list override later ones. A merge key whose value is not a
 /// map stays an entry.
-pub fn merged(entries: Vec<(YamlKey, YamlNode)>) -> Vec<(YamlKey, YamlNode)> {
-    let (merge_keys, own): (Vec<_>, Vec<_>) =
-        entries.into_iter().partition(|(key, _)| key.text == MERGE);
+pub fn merged(mut entries: Vec<(YamlKey, YamlNode)>) -> Vec<(YamlKey, YamlNode)> {
+    let merge_keys: Vec<_> = entries.extract_if(.., |(key, _)| key.text == MERGE).collect();
+    if merge_keys.is_empty() {
+        return entries;
+    }
     let mut all = Vec::new();
     for (key, value) in merge_keys {
         let maps = if let Yaml::List(maps) = value.kind { maps } else { vec![value] };
@@ -144,205 +149,8 @@ pub fn merged(entries: Vec<(YamlKey, YamlNode)>) -> Vec<(YamlKey, YamlNode)> {
             }
         }
     }
-    all.extend(own);
+    all.extend(entries);
     all
-}
-
-struct Documents<'t> {
-    text: &'t str,
-    /// The parser. `None` after an error.
-    parser: Option<Parser<'t, StrInput<'t>>>,
-}
-
-impl Iterator for Documents<'_> {
-    type Item = Result<YamlNode, YamlError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let parser = self.parser.as_mut()?;
-        let mut builder = Builder::default();
-        loop {
-            let (event, span) = match parser.next_event()? {
-                Ok(next) => next,
-                Err(error) => {
-                    self.parser = None;
-                    let line = error.marker().line().max(1);
-                    return Some(Err(YamlError::in_text(self.text, line, error.info())));
-                }
-            };
-            let line = span.start.line().max(1);
-            match builder.add(event, line) {
-                Ok(None) => {}
-                Ok(Some(document)) => return Some(Ok(document)),
-                Err(reason) => {
-                    self.parser = None;
-                    return Some(Err(YamlError { line, reason: reason.to_owned() }));
-                }
-            }
-        }
-    }
-}
-
-/// The part of a document that was read so far.
-#[derive(Default)]
-struct Builder {
-    /// The lists and maps whose end was not reached, starting with the outermost.
-    open: Vec<Open>,
-    root: Option<YamlNode>,
-    /// The values with an anchor (`&name`), by the number of the anchor.
-    anchors: BTreeMap<usize, Anchored>,
-    copies: usize,
-}
-
-struct Open {
-    line: usize,
-    parts: Parts,
-    anchor: usize,
-    tag: Option<String>,
-}
-
-enum Parts {
-    List(Vec<YamlNode>),
-    Map { entries: Vec<(YamlKey, YamlNode)>, key: Option<YamlKey> },
-}
-
-struct Anchored {
-    value: Yaml,
-    size: Size,
-}
-
-/// The number of values in a value, and how deeply they are nested.
-#[derive(Clone, Copy)]
-struct Size {
-    values: usize,
-    depth: usize,
-}
-
-impl Builder {
-    /// Adds an event. Returns the document if this is its end.
-    fn add(&mut self, event: Event<'_>, line: usize) -> Result<Option<YamlNode>, &'static str> {
-        match event {
-            Event::Scalar(text, style, anchor, tag) => {
-                let text = text.into_owned();
-                let value = match style {
-                    ScalarStyle::Plain => Yaml::Plain(text),
-                    ScalarStyle::SingleQuoted
-                    | ScalarStyle::DoubleQuoted
-                    | ScalarStyle::Literal
-                    | ScalarStyle::Folded => Yaml::Quoted(text),
-                };
-                self.finish(YamlNode { line, kind: value }, anchor, tag.as_deref().map(tag_name))?;
-            }
-            Event::SequenceStart(anchor, tag) => {
-                let parts = Parts::List(Vec::new());
-                self.open(Open { line, parts, anchor, tag: tag.as_deref().map(tag_name) })?;
-            }
-            Event::MappingStart(anchor, tag) => {
-                let parts = Parts::Map { entries: Vec::new(), key: None };
-                self.open(Open { line, parts, anchor, tag: tag.as_deref().map(tag_name) })?;
-            }
-            Event::SequenceEnd | Event::MappingEnd => {
-                if let Some(Open { line, parts, anchor, tag }) = self.open.pop() {
-                    let value = match parts {
-                        Parts::List(elements) => Yaml::List(elements),
-                        Parts::Map { entries, .. } => Yaml::Map(entries),
-                    };
-                    self.finish(YamlNode { line, kind: value }, anchor, tag)?;
-                }
-            }
-            Event::Alias(anchor) => {
-                let kind = self.copy(anchor)?;
-                self.place(YamlNode { line, kind })?;
-            }
-            Event::DocumentEnd => return Ok(self.root.take()),
-            Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentStart(_) => {}
-        }
-        Ok(None)
-    }
-
-    fn open(&mut self, open: Open) -> Result<(), &'static str> {
-        if self.open.len() >= DEPTH_MAX {
-            return Err("lists and maps are nested too deeply");
-        }
-        self.open.push(open);
-        Ok(())
-    }
-
-    /// Adds a complete value, and keeps a copy if aliases may refer to it.
-    fn finish(
-        &mut self,
-        YamlNode { line, kind: value }: YamlNode,
-        anchor: usize,
-        tag: Option<String>,
-    ) -> Result<(), &'static str> {
-        let value = match tag {
-            Some(tag) => Yaml::Tagged(tag, Box::new(value)),
-            None => value,
-        };
-        if anchor != 0 {
-            let size = size(&value);
-            self.count(size)?;
-            self.anchors.insert(anchor, Anchored { value: value.clone(), size });
-        }
-        self.place(YamlNode { line, kind: value })
-    }
-
-    fn copy(&mut self, anchor: usize) -> Result<Yaml, &'static str> {
-        let anchored = self.anchors.get(&anchor).ok_or("a value contains itself")?;
-        let (value, size) = (anchored.value.clone(), anchored.size);
-        if self.open.len() + size.depth > DEPTH_MAX {
-            return Err("lists and maps are nested too deeply");
-        }
-        self.count(size)?;
-        Ok(value)
-    }
-
-    fn count(&mut self, size: Size) -> Result<(), &'static str> {
-        self.copies += size.values;
-        if self.copies > COPIES_MAX {
-            Err("aliases (*name) repeat too many values")
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Adds a value to the list or map that contains it.
-    fn place(&mut self, value: YamlNode) -> Result<(), &'static str> {
-        match self.open.last_mut().map(|open| &mut open.parts) {
-            None => self.root = Some(value),
-            Some(Parts::List(elements)) => elements.push(value),
-            Some(Parts::Map { entries, key }) => match key.take() {
-                Some(key) => entries.push((key, value)),
-                None => *key = Some(YamlKey { line: value.line, text: key_text(value.kind)? }),
-            },
-        }
-        Ok(())
-    }
-}
-
-fn key_text(key: Yaml) -> Result<String, &'static str> {
-    match key {
-        Yaml::Plain(text) | Yaml::Quoted(text) => Ok(text),
-        Yaml::Tagged(_, key) => key_text(*key),
-        Yaml::List(_) | Yaml::Map(_) => Err("a key must be a text, not a list or map"),
-    }
-}
-
-fn tag_name(tag: &Tag) -> String {
-    let is_short = tag.is_yaml_core_schema() || matches!(tag.handle.as_str(), "" | "!");
-    if is_short { tag.suffix.clone() } else { format!("{}{}", tag.handle, tag.suffix) }
-}
-
-fn size(value: &Yaml) -> Size {
-    let parts: Vec<_> = match value {
-        Yaml::Plain(_) | Yaml::Quoted(_) => Vec::new(),
-        Yaml::List(elements) => elements.iter().map(|element| size(&element.kind)).collect(),
-        Yaml::Map(entries) => entries.iter().map(|(_, value)| size(&value.kind)).collect(),
-        Yaml::Tagged(_, value) => return size(value),
-    };
-    Size {
-        values: 1 + parts.iter().map(|part| part.values).sum::<usize>(),
-        depth: 1 + parts.iter().map(|part| part.depth).max().unwrap_or(0),
-    }
 }
 
 #[cfg(test)]
@@ -402,6 +210,37 @@ mod tests {
     }
 
     #[test]
+    fn aliases_cannot_repeat_a_long_text_without_limit() {
+        let text = format!("- &long {}\n{}", "x".repeat(40_000), "- *long\n".repeat(1_000));
+        assert!(reason(&text).contains("aliases (*name) repeat too many values"));
+    }
+
+    #[test]
+    fn limits_count_keys_nested_maps_and_copies() {
+        let fits = |text: &str| {
+            let mut documents = yaml_documents_within(text, YamlLimits { items: 9, maps: 3 });
+            documents.all(|document| !document.is_err_and(|error| error.is_too_large()))
+        };
+        assert!(fits("a: 1\nb: 2\nc: 3\nd: 4\n---\na: 1\n"));
+        assert!(!fits("a: 1\nb: 2\nc: 3\nd: 4\ne: 5\n"));
+        assert!(!fits("a:\n b:\n  c:\n   d: 1\n"));
+        assert!(!fits("- &a [1, 2]\n- *a\n"));
+    }
+
+    #[test]
+    fn tokens_have_their_places() {
+        let scalar = |text: &'static str, line, column| YamlToken::Scalar {
+            text: text.into(),
+            line,
+            column,
+        };
+        let tokens: Vec<_> = yaml_tokens("# no\nä: [b] # no\n").collect();
+        let (key, value) = (scalar("ä", 2, 1), scalar("b", 2, 5));
+        let end = YamlToken::End;
+        assert_eq!(tokens, [YamlToken::Map, key, YamlToken::List, value, end.clone(), end]);
+    }
+
+    #[test]
     fn small_texts_cannot_grow_without_limit() {
         let mut text = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
         for n in 1..12 {
@@ -415,5 +254,22 @@ mod tests {
             text.push_str(&format!("a{n}: &a{n} [*a{}]\n", n - 1));
         }
         assert!(reason(&text).contains("nested too deeply"));
+    }
+
+    mod slow {
+        use super::*;
+
+        #[test]
+        fn brackets_are_not_read_ahead_without_limit() {
+            let error = yaml_documents(&format!("[{}]", "a: b,".repeat(400_000))).next().unwrap();
+            assert!(error.is_err_and(|error| error.is_too_large()));
+        }
+
+        #[test]
+        fn long_text_with_many_short_brackets_is_read() {
+            let entry = format!("- tags: [a, b]\n  note: |\n{}x\n", " ".repeat(100));
+            let value = value(&entry.repeat(10_000));
+            assert_eq!(value[9_999], json!({"tags": ["a", "b"], "note": "x\n"}));
+        }
     }
 }
