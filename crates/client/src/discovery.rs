@@ -23,7 +23,7 @@ pub(crate) use external::{
 };
 pub use inventory::InventoryError;
 pub(crate) use inventory::{GROUP, Validation};
-pub(crate) use list::{Excluded, ListKind, OwnEntries, list_kind, near_matches};
+pub(crate) use list::{Excluded, ListKind, OwnEntries, OwnList, list_kind, near_matches};
 pub use list::{ListError, ListFormat, parse_list};
 pub use puppetdb::{FilterProblem, PuppetDbError};
 pub(crate) use source::{Source, Wanted};
@@ -64,6 +64,8 @@ pub struct Discovered {
     pub troubles: Vec<String>,
     /// A message for each source that did not answer. Its nodes are missing.
     pub missing: Vec<String>,
+    /// Messages for a user at a terminal.
+    pub(crate) notes: Vec<String>,
     seen: BTreeSet<Identity>,
 }
 

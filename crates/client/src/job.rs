@@ -39,6 +39,7 @@ pub(crate) use name::JobName;
 pub(crate) use open::{JobSettings, Work};
 use progress::is_askable;
 pub(crate) use progress::{Progress, Search, Standing};
+pub(crate) use record::NeededList;
 use record::{Label, NODES_MAX, Names, Record};
 use results::Unsaved;
 pub(crate) use results::{Acting, NodeResult};
@@ -227,6 +228,12 @@ impl Job {
             records.push(Record::Unchecked(Names(entries)));
         }
         self.write(records)
+    }
+
+    /// Replaces the lists of nodes to spare that later commands may need again.
+    pub(crate) fn set_needed_lists(&mut self, lists: Vec<NeededList>) -> Result<(), JobError> {
+        let has_changed = lists != self.progress.needed_lists;
+        self.write(Vec::from_iter(has_changed.then_some(Record::NeededLists(lists))))
     }
 
     /// Notes that later commands need not compare these entries with similar names.

@@ -330,6 +330,9 @@ fn print_warnings(discovered: &Discovered, console: &mut Console) {
     for trouble in &discovered.troubles {
         console.warn(trouble);
     }
+    if console.progress {
+        discovered.notes.iter().for_each(|note| console.say(&format!("note: {note}")));
+    }
     if !discovered.copies.is_empty() {
         let mut names: Vec<_> = discovered.copies.iter().map(ToString::to_string).collect();
         names.sort();

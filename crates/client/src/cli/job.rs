@@ -1,5 +1,6 @@
 //! The options `--job` and `--except`: opens the job of a command, and chooses its nodes.
 
+mod lists;
 mod named;
 mod revisit;
 mod search;
@@ -81,7 +82,9 @@ pub(super) async fn open(
     if job.is_named() && job.progress().is_finished() {
         return Ok(OpenJob { job, ..OpenJob::default() });
     }
-    exceptions.add_lists_to(job)
+    let mut open = exceptions.add_lists_to(job)?;
+    lists::require_lists(&mut open)?;
+    Ok(open)
 }
 
 /// Returns the nodes that a search leaves out, as a job. It accepts the file of any action.
@@ -135,13 +138,13 @@ fn read(path: &Path, console: &mut Console) -> Result<Excluded, CommandError> {
     } else {
         (read_text(path).map_err(unreadable)?.content, ListFormat::of_file(path))
     };
-    // A failed command leaves nothing in its pipe or its JSON file, and all nodes would be asked.
+    // A failed command leaves nothing in its pipe or its export, and all nodes would be asked.
     let is_pipe = !path.is_file() && path != Path::new("/dev/null");
-    if text.trim().is_empty() && (is_pipe || format == ListFormat::Json) {
+    if text.trim().is_empty() && (is_pipe || format != ListFormat::Text) {
         let problem = format!("nothing was read from {}; an empty list is []", path.display());
         return Err(CommandError::Option { option: EXCEPT, problem });
     }
-    Ok(Excluded::parse(&text, format, path).map_err(DiscoveryError::from)?)
+    Ok(Excluded::parse(text, format, path).map_err(DiscoveryError::from)?)
 }
 
 /// Returns the option with which the command names a job or leaves out nodes, if it has one.

@@ -5,8 +5,11 @@ mod documents;
 mod entries;
 mod excluded;
 mod inventory;
+mod mentions;
+mod piece;
 mod records;
 mod row;
+mod spellings;
 mod structure;
 mod table;
 
@@ -14,13 +17,15 @@ use std::path::{Path, PathBuf};
 
 use antiphon_wire::{IdError, Identity};
 
-pub(crate) use entries::{OwnEntries, near_matches};
+pub(crate) use entries::{OwnEntries, OwnList, near_matches};
 pub(crate) use excluded::Excluded;
 
 use super::Discovered;
 
 /// The maximum number of names in a list. A longer one is refused.
 const NAMES_MAX: usize = 1_000_000;
+
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// The format of a list. The content determines how a list is parsed. This format only matters if
 /// the content is ambiguous.
@@ -80,6 +85,15 @@ enum Purpose {
     Spare,
 }
 
+/// The way in which a text is parsed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Syntax {
+    /// Lines with one or more columns.
+    Table,
+    /// JSON or YAML.
+    Documents,
+}
+
 /// The content of a list. Limit: [`NAMES_MAX`].
 #[derive(Debug)]
 struct Names {
@@ -91,6 +105,10 @@ struct Names {
     failed: Vec<String>,
     /// The nodes that were asked for a result, and did not answer.
     silent: Vec<String>,
+    /// True if a list of nodes to spare may have cells, keys or values besides its names.
+    has_other_cells: bool,
+    /// The column or key whose nodes are asked, and another one with full host names.
+    choice: Option<(String, String)>,
 }
 
 /// A name in a list.
@@ -115,6 +133,13 @@ impl ListFormat {
     }
 }
 
+impl Syntax {
+    fn of(text: &str, format: ListFormat) -> Self {
+        let is_documents = format == ListFormat::Yaml || is_structured(text);
+        if is_documents { Self::Documents } else { Self::Table }
+    }
+}
+
 /// Parses a list. `origin` is only used in messages.
 ///
 /// # Errors
@@ -122,6 +147,10 @@ impl ListFormat {
 pub fn parse_list(text: &str, format: ListFormat, origin: &Path) -> Result<Discovered, ListError> {
     let names = Names::parse(text, format, Purpose::Ask, origin)?;
     let mut discovered = Discovered { troubles: names.left_out, ..Discovered::default() };
+    discovered.notes.extend(names.choice.map(|(used, other)| {
+        let list = origin.display();
+        format!("node list {list}: the nodes are those in {used}; {other} also has host names")
+    }));
     for name in names.failed {
         discovered
             .troubles
@@ -139,6 +168,8 @@ impl Names {
             left_out: Vec::new(),
             failed: Vec::new(),
             silent: Vec::new(),
+            has_other_cells: false,
+            choice: None,
         }
     }
 
@@ -155,14 +186,14 @@ impl Names {
     }
 
     fn read(&mut self, text: &str, format: ListFormat) -> Result<(), String> {
-        let text = text.trim_start_matches('\u{feff}');
+        let text = text.trim_start_matches(BYTE_ORDER_MARK);
         // `jq` prints this for a key that does not exist.
         if text.trim() == "null" {
-            Err("null is not a list; an empty list is []".to_owned())
-        } else if is_structured(text) || format == ListFormat::Yaml {
-            structure::read(text, self)
-        } else {
-            table::read(text, format, self)
+            return Err("null is not a list; an empty list is []".to_owned());
+        }
+        match Syntax::of(text, format) {
+            Syntax::Table => table::read(text, format, self),
+            Syntax::Documents => structure::read(text, self),
         }
     }
 

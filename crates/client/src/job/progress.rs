@@ -12,7 +12,7 @@ pub(crate) use search::Search;
 
 use super::labels::Labels;
 use super::nodes::{Nodes, Past};
-use super::record::{Hold, Names, Record};
+use super::record::{Hold, Names, NeededList, Record};
 use super::scope::Scope;
 use super::state::{NodeCounts, State};
 
@@ -22,6 +22,8 @@ pub(crate) struct Progress {
     nodes: Nodes,
     /// The nodes among those left out whose names may be misspelt.
     pub(crate) unchecked: BTreeSet<Identity>,
+    /// Limit: the size of the job's file.
+    pub(crate) needed_lists: Vec<NeededList>,
     /// The reasons why nodes have failed or could not be asked, and the steps that passed nodes have got.
     pub(crate) messages: Labels,
     /// The ids of the tasks whose results are not known.
@@ -92,6 +94,7 @@ impl Progress {
                     self.unchecked.remove(entry);
                 }
             }
+            Record::NeededLists(lists) => self.needed_lists.clone_from(lists),
             Record::Message(label) => self.messages.set(label, is_known),
             Record::Task(label) => self.tasks.set(label, is_known),
             Record::Located(label) => self.regions.set(label, is_known),
@@ -138,6 +141,9 @@ impl Progress {
         if !self.unchecked.is_empty() {
             records.push(Record::Unchecked(Names(self.unchecked.iter().cloned().collect())));
         }
+        if !self.needed_lists.is_empty() {
+            records.push(Record::NeededLists(self.needed_lists.clone()));
+        }
         records.extend(self.messages.to_labels().map(Record::Message));
         records.extend(self.tasks.to_labels().map(Record::Task));
         records.extend(self.regions.to_labels().map(Record::Located));
@@ -162,6 +168,7 @@ impl Progress {
         self.shrunk = Some(self.counts());
         self.nodes = Nodes::default();
         self.unchecked.clear();
+        self.needed_lists.clear();
         self.regions = Labels::default();
         self.hold = None;
     }

@@ -39,6 +39,8 @@ pub(super) enum Record {
     Unchecked(Names),
     /// Such entries that a search has found, or whose mistake was reported.
     Checked(Names),
+    /// The lists that later runs may need again. They replace those of earlier records.
+    NeededLists(Vec<NeededList>),
     /// The reason why nodes have failed or could not be asked, or the steps that they have passed. It is untrusted text.
     Message(Label),
     /// The id of the task that silent or running nodes have got.
@@ -67,6 +69,17 @@ pub(super) enum Record {
     FinishedMs(u64),
     /// The numbers that replace the names of a finished job that has expired.
     Shrunk(NodeCounts),
+}
+
+/// A list of nodes to spare that has further host names than its entries.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NeededList {
+    /// `None` for a pipe.
+    pub(crate) path: Option<String>,
+    /// Its first few entries, by which it is recognised in another place.
+    pub(crate) marks: Vec<Identity>,
+    /// True if the list was also searched for the nodes that the job waits for.
+    pub(crate) covers_missed: bool,
 }
 
 /// The nodes of a record. Reading stops beyond [`NODES_MAX`].
@@ -134,6 +147,7 @@ impl Record {
             Self::Removed(_)
             | Self::Unchecked(_)
             | Self::Checked(_)
+            | Self::NeededLists(_)
             | Self::Message(_)
             | Self::Task(_)
             | Self::Located(_)

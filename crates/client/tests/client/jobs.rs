@@ -10,6 +10,7 @@ mod regions;
 mod returning;
 mod slips;
 mod slow;
+mod spared;
 
 use std::fs::{self, File};
 use std::sync::{Arc, Mutex};

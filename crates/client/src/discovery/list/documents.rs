@@ -1,22 +1,28 @@
 //! Parses the JSON or YAML of a list within limits, and without losing a key that occurs twice.
 
+mod pieces;
+
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fmt;
 
-use antiphon_text::{Yaml, YamlNode, yaml_documents};
+use antiphon_text::{Yaml, YamlError, YamlLimits, YamlNode, yaml_documents_within};
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
+pub(super) use self::pieces::visit;
 use super::row::Label;
 use super::too_many_names;
 use crate::discovery::mistake::Mistake;
 
-/// The maximum number of values that are in memory at once.
+/// The maximum number of JSON values that are in memory at once.
 const VALUES_MAX: usize = 2_000_000;
 
 /// The maximum number of objects among them. Each takes most of a kilobyte.
 const OBJECTS_MAX: usize = 250_000;
+
+/// The limits on a YAML document, with which the client needs less than 1 GiB.
+const YAML_LIMITS: YamlLimits = YamlLimits { items: 3_000_000, maps: OBJECTS_MAX };
 
 /// The maximum size of a JSON document that is parsed again as YAML, to find the line of a mistake.
 const LOCATED_BYTES_MAX: usize = 2 << 20;
@@ -38,16 +44,9 @@ pub(super) enum Part {
 /// # Errors
 /// Returns a description of the mistake, on one line.
 pub(super) fn read(text: &str, add: Add<'_>) -> Result<(), String> {
-    let mut json = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
-    let Some(json_error) = json.find_map(Result::err) else { return read_json(text, add) };
-    let is_like_json = text.trim_start().starts_with(['{', '[']);
-    if !fits_as_yaml(text) {
-        return Err(if is_like_json { json_error.to_string() } else { too_large() });
-    }
-    for (index, document) in yaml_documents(text).enumerate() {
-        let document = document.map_err(|error| {
-            if is_like_json { json_error.to_string() } else { error.to_string() }
-        })?;
+    let Some(json_error) = json_error(text) else { return read_json(text, add) };
+    for (index, document) in yaml_documents_within(text, YAML_LIMITS).enumerate() {
+        let document = document.map_err(|error| describe(&error, &json_error, text))?;
         check_keys(&document)?;
         add(Part::Document(document.into_value())).map_err(|mistake| {
             if mistake.reason == too_many_names() {
@@ -58,6 +57,28 @@ pub(super) fn read(text: &str, add: Add<'_>) -> Result<(), String> {
         })?;
     }
     Ok(())
+}
+
+/// Returns the reason why a text is not a series of JSON values.
+fn json_error(text: &str) -> Option<serde_json::Error> {
+    serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>().find_map(Result::err)
+}
+
+/// Describes why a text can be read neither as YAML nor as JSON.
+fn describe(yaml: &YamlError, json: &serde_json::Error, text: &str) -> String {
+    let is_like_json = text.trim_start().starts_with(['{', '[']);
+    if !yaml.is_too_large() {
+        return if is_like_json { json.to_string() } else { yaml.to_string() };
+    }
+    let YamlLimits { items, maps } = YAML_LIMITS;
+    let too_large = format!(
+        "YAML may have {items} keys and values, {maps} objects, and a million values in one pair of brackets; list only the names"
+    );
+    if is_like_json {
+        format!("it is not JSON ({json}), and {too_large}")
+    } else {
+        format!("{too_large} (line {})", yaml.line)
+    }
 }
 
 /// Reads valid JSON values. A list is read one element at a time.
@@ -90,16 +111,6 @@ fn read_json(text: &str, add: Add<'_>) -> Result<(), String> {
         start = documents.byte_offset();
     }
     Ok(())
-}
-
-/// Returns true if a text has few enough values. They are estimated, because the parser of YAML keeps a
-/// whole document in memory.
-fn fits_as_yaml(text: &str) -> bool {
-    let mut values = text.bytes().filter(|byte| b"\n,".contains(byte));
-    let starts_object = |line: &&str| line.trim_start().starts_with('-') && line.contains(':');
-    let block_objects = text.lines().filter(starts_object).filter(|line| !line.contains('{'));
-    values.nth(VALUES_MAX).is_none()
-        && block_objects.chain(text.matches('{')).nth(OBJECTS_MAX).is_none()
 }
 
 /// Refuses a key with names that occurs twice in a map, because only its last value would count.

@@ -1,24 +1,35 @@
 //! Compares the user's own entries in lists of nodes to spare with the nodes that were found.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::iter::successors;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::PathBuf;
 
 use antiphon_wire::Identity;
 
+use super::mentions::ListText;
+use super::spellings::{ROW_NAMES_MAX, Spellings, is_abbreviation};
 use super::{Entry, ListError};
 
-/// The number of names in a row that are searched for the long form of a short name.
-const ROW_NAMES_MAX: usize = 16;
-
-/// The entries of the lists that people wrote, with their files. Those of results are not among
-/// them, because nodes spell their own names correctly.
+/// The lists that people wrote. Results are not among them, because nodes spell their own names
+/// correctly.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct OwnEntries(pub(super) Vec<(PathBuf, Vec<Entry>)>);
+pub(crate) struct OwnEntries(pub(super) Vec<OwnList>);
+
+/// A list that a person wrote.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct OwnList {
+    pub(crate) path: PathBuf,
+    pub(super) entries: Vec<Entry>,
+    /// `None` if the list has only its entries, their label, and comments.
+    pub(super) text: Option<ListText>,
+}
 
 impl OwnEntries {
     pub(crate) fn extend(&mut self, other: Self) {
         self.0.extend(other.0);
+    }
+
+    pub(crate) fn lists(&self) -> &[OwnList] {
+        &self.0
     }
 
     /// Returns a name for each row.
@@ -30,7 +41,8 @@ impl OwnEntries {
     /// Returns a name for each row that matches none of the nodes that were left out.
     ///
     /// # Errors
-    /// Returns an error if an entry without a match probably means one of the remaining nodes.
+    /// Returns an error if an entry without a match probably means one of the remaining nodes, or if
+    /// another cell, key or value names one.
     pub(crate) fn check(
         &self,
         left_out: &[Identity],
@@ -40,21 +52,19 @@ impl OwnEntries {
             return Ok(Vec::new());
         }
         let left_out: BTreeSet<_> = left_out.iter().collect();
+        let has_remaining = !remaining.is_empty();
         let remaining = Spellings::of(remaining);
         let mut unmatched = Vec::new();
-        for (path, entries) in &self.0 {
-            for row in entries.chunk_by(|first, second| first.row == second.row) {
+        for list in &self.0 {
+            for row in list.entries.chunk_by(|first, second| first.row == second.row) {
                 // Beside `db1.eu.example.net`, `db1` does not mean `db1.us.example.net`.
                 let names = row.iter().filter(|entry| !is_abbreviated_in(entry, row));
                 let mut names = names.filter(|entry| !left_out.contains(&entry.node));
                 let similar = names
                     .clone()
-                    .find_map(|entry| Some((entry, remaining.similar_to(&entry.node)?)));
+                    .find_map(|entry| Some((entry, remaining.similar_to(entry.node.as_str())?)));
                 if let Some((entry, node)) = similar {
-                    return Err(ListError::Malformed {
-                        path: path.clone(),
-                        detail: slip(entry, node),
-                    });
+                    return Err(list.error(slip(entry, node)));
                 }
                 if !row.iter().any(|entry| left_out.contains(&entry.node)) {
                     let full = names.clone().find(|entry| entry.node.as_str().contains('.'));
@@ -63,9 +73,39 @@ impl OwnEntries {
                 }
             }
         }
+        if has_remaining {
+            self.0.iter().try_for_each(|list| list.check_other_cells(&left_out, &remaining))?;
+        }
         let mut seen = BTreeSet::new();
         unmatched.retain(|name| seen.insert(*name));
         Ok(unmatched)
+    }
+}
+
+impl OwnList {
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Identity> {
+        self.entries.iter().map(|entry| &entry.node)
+    }
+
+    /// Returns true if other cells than the entries look like the names of hosts.
+    pub(crate) fn has_further_hosts(&self) -> bool {
+        let entries = || self.nodes().map(Identity::as_str).collect();
+        self.text.as_ref().is_some_and(|text| text.has_host_names(&entries()))
+    }
+
+    fn check_other_cells(
+        &self,
+        left_out: &BTreeSet<&Identity>,
+        remaining: &Spellings<'_>,
+    ) -> Result<(), ListError> {
+        let Some(text) = &self.text else { return Ok(()) };
+        let spared = self.nodes().chain(left_out.iter().copied());
+        let spared: HashSet<_> = spared.map(Identity::as_str).collect();
+        text.check(&spared, remaining).map_err(|detail| self.error(detail))
+    }
+
+    fn error(&self, detail: String) -> ListError {
+        ListError::Malformed { path: self.path.clone(), detail }
     }
 }
 
@@ -80,7 +120,7 @@ pub(crate) fn near_matches(
     let nodes = Spellings::of(nodes);
     entries
         .iter()
-        .filter_map(|entry| Some((entry.clone(), nodes.similar_to(entry)?.clone())))
+        .filter_map(|entry| Some((entry.clone(), nodes.similar_to(entry.as_str())?.clone())))
         .collect()
 }
 
@@ -94,32 +134,5 @@ fn slip(entry: &Entry, node: &Identity) -> String {
 
 fn is_abbreviated_in(entry: &Entry, row: &[Entry]) -> bool {
     let name = entry.node.as_str();
-    row.iter().take(ROW_NAMES_MAX).any(|other| {
-        abbreviations(other.node.as_str()).any(|short| short.eq_ignore_ascii_case(name))
-    })
-}
-
-/// Returns a name without its last label, without its last two, and so on.
-pub(super) fn abbreviations(name: &str) -> impl Iterator<Item = &str> {
-    successors(Some(name), |name| Some(name.rsplit_once('.')?.0)).skip(1)
-}
-
-/// Nodes by their names in lower case.
-struct Spellings<'a>(BTreeMap<String, &'a Identity>);
-
-impl<'a> Spellings<'a> {
-    fn of(nodes: &'a [Identity]) -> Self {
-        Self(nodes.iter().map(|node| (node.as_str().to_lowercase(), node)).collect())
-    }
-
-    /// Returns a node whose name differs from an entry only in case, or by a domain that one of them
-    /// lacks.
-    fn similar_to(&self, entry: &Identity) -> Option<&'a Identity> {
-        let name = entry.as_str().to_lowercase();
-        let mut shorter = [name.as_str()].into_iter().chain(abbreviations(&name));
-        let prefix = format!("{name}.");
-        let longer = self.0.range(prefix.clone()..).next();
-        let longer = longer.filter(|(longer, _)| longer.starts_with(&prefix));
-        shorter.find_map(|name| self.0.get(name)).or(longer.map(|(_, node)| node)).copied()
-    }
+    row.iter().take(ROW_NAMES_MAX).any(|other| is_abbreviation(name, other.node.as_str()))
 }

@@ -9,8 +9,9 @@ use antiphon_wire::Identity;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use super::mentions::ListText;
 use super::structure::{NOT_RUN, SILENT};
-use super::{ListError, ListFormat, NAMES_MAX, Names, OwnEntries, Purpose};
+use super::{ListError, ListFormat, NAMES_MAX, Names, OwnEntries, OwnList, Purpose};
 
 /// The nodes in a file of `--except`.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -51,9 +52,14 @@ struct Statistics {
 
 impl Excluded {
     /// Parses a list in any format. `origin` is only used in messages.
-    pub(crate) fn parse(text: &str, format: ListFormat, origin: &Path) -> Result<Self, ListError> {
-        let Names { mut found, left_out, failed, silent, .. } =
-            Names::parse(text, format, Purpose::Spare, origin)?;
+    pub(crate) fn parse(
+        text: String,
+        format: ListFormat,
+        origin: &Path,
+    ) -> Result<Self, ListError> {
+        let Names { mut found, left_out, failed, silent, has_other_cells, .. } =
+            Names::parse(&text, format, Purpose::Spare, origin)?;
+        let text = has_other_cells.then_some(ListText { text, format });
         // A reply may have any sender, but discovery finds only valid names.
         let valid = |name: String| Identity::try_from(name).ok();
         let silent: BTreeSet<_> = silent.into_iter().filter_map(valid).collect();
@@ -61,8 +67,9 @@ impl Excluded {
         nodes.extend(failed.into_iter().filter_map(valid));
         nodes.retain(|node| !silent.contains(node));
         found.retain(|entry| entry.row.is_some());
-        let own =
-            OwnEntries(Vec::from_iter((!found.is_empty()).then(|| (origin.to_owned(), found))));
+        let is_result = found.is_empty() && text.is_none() && nodes.len() + silent.len() > 0;
+        let list = OwnList { path: origin.to_owned(), entries: found, text };
+        let own = OwnEntries(Vec::from_iter((!is_result).then_some(list)));
         Ok(Self { nodes, silent: silent.into_iter().collect(), troubles: left_out, own })
     }
 

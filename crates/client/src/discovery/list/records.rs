@@ -18,6 +18,8 @@ pub(super) struct Record<'t> {
     pub(super) text: &'t str,
     /// The cells without quotes. A comment on a line of its own has none.
     pub(super) cells: Vec<String>,
+    /// The text after the cells.
+    pub(super) comment: &'t str,
 }
 
 /// The records of a text, without empty lines. The first error is the last item.
@@ -59,9 +61,9 @@ impl<'t> Records<'t> {
                 cells.push(self.cell(cells.len())?);
             }
         }
-        self.take_until(|character| LINE_ENDS.contains(&character));
+        let comment = self.take_until(|character| LINE_ENDS.contains(&character));
         let (text, _) = start.split_at(start.len() - self.rest.len());
-        Ok(Record { line, text, cells })
+        Ok(Record { line, text, cells, comment })
     }
 
     fn cell(&mut self, column: usize) -> Result<String, String> {

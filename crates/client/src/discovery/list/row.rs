@@ -3,7 +3,7 @@
 //! A wrong choice among several columns would let a listed node act. So every value counts that
 //! could be the name of the node.
 
-use super::{Names, is_full_name, is_name_character, node};
+use super::{NAMES_MAX, Names, is_full_name, is_name_character, node};
 
 /// The labels that only names of nodes have, in lower case and without other characters than letters.
 const SURE: [&str; 7] =
@@ -70,6 +70,12 @@ impl Label {
             spellings.iter().any(has_ending).then_some(Self::Qualified)
         }
     }
+
+    /// Returns true if a header or key is a known label, and cannot be a node such as `host2`.
+    pub(super) fn is_only_label(text: &str) -> bool {
+        text.chars().all(|character| character.is_alphabetic() || " _".contains(character))
+            && Self::of(text).is_some_and(|label| label != Self::Qualified)
+    }
 }
 
 impl<'a> Row<'a> {
@@ -107,7 +113,8 @@ impl<'a> Row<'a> {
                 continue;
             }
             if node(value).is_err() && is_description(label, value) {
-                values.extend(words(value).filter(|word| !is_certain || is_full_name(word)));
+                let words = words(value).filter(|word| !is_certain || is_full_name(word));
+                values.extend(words.take((NAMES_MAX + 1).saturating_sub(values.len())));
             } else {
                 values.push(value);
             }

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::documents::{self, Part};
 use super::row::{Label, Row, words};
-use super::{Names, Purpose, inventory, is_full_name, node};
+use super::{NAMES_MAX, Names, Purpose, inventory, is_full_name, node};
 use crate::discovery::mistake::Mistake;
 use crate::text::cut;
 
@@ -20,6 +20,9 @@ pub(super) const LISTS: [&str; 6] =
 /// The keys that contain a node name, in replies, in PuppetDB and in other exports.
 const NAMES: [&str; 8] =
     ["sender", "certname", "identity", "fqdn", "hostname", "name", "host", "node"];
+
+/// The keys under which programs report a failure.
+const ERRORS: [&str; 3] = ["error", "errors", "err"];
 
 /// The states of nodes in the result of a task: without an answer, and not asked.
 pub(super) const SILENT: &str = "silent";
@@ -45,6 +48,7 @@ fn add_document(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
     if !inventory::is_inventory(fields) {
         return add_object(fields, names);
     }
+    names.has_other_cells = true;
     // A target may be in several groups.
     let mut seen = BTreeSet::new();
     let mut hosts = inventory::hosts(fields)?;
@@ -75,24 +79,25 @@ fn check_success(fields: &Fields, purpose: Purpose) -> Result<(), Mistake> {
     let has_node_key =
         ["sender", "certname", "identity", "node"].iter().any(|key| fields.contains_key(*key));
     let is_one_node = lists(fields).next().is_none()
-        && (has_node_key || (purpose == Purpose::Ask && name_in(fields).is_ok()));
+        && (has_node_key || (purpose == Purpose::Ask && name_field(fields).is_some()));
     let is_usable = is_one_node
         || replies.is_some_and(has_elements)
         || (purpose == Purpose::Ask && lists(fields).any(|(_, list)| has_elements(list)));
     if is_usable {
         return Ok(());
     }
-    for key in ["error", "errors", "err"] {
-        if let Some(error) = fields.get(key).filter(|error| is_set(error)) {
-            let reason = format!("it is the output of a command that has failed: {error}");
-            return Err(Mistake::from(cut(&reason, ERROR_CHARACTERS_MAX)).at(key));
-        }
-    }
+    check_errors(ERRORS.into_iter().filter_map(|key| Some((key, fields.get(key)?))))?;
     // A result without replies has statistics too.
     if purpose == Purpose::Spare && replies.is_some() && fields.len() == 1 {
         return Err("it is the output of a command that has asked no node".into());
     }
     Ok(())
+}
+
+fn check_errors<'f>(mut errors: impl Iterator<Item = (&'f str, &'f Value)>) -> Result<(), Mistake> {
+    let Some((key, error)) = errors.find(|(_, error)| is_set(error)) else { return Ok(()) };
+    let reason = format!("it is the output of a command that has failed: {error}");
+    Err(Mistake::from(cut(&reason, ERROR_CHARACTERS_MAX)).at(key))
 }
 
 fn is_set(value: &Value) -> bool {
@@ -110,8 +115,19 @@ fn has_elements(list: &Value) -> bool {
     list.as_array().is_some_and(|elements| !elements.is_empty())
 }
 
-fn lists(fields: &Fields) -> impl Iterator<Item = (&'static str, &Value)> {
+fn lists(fields: &Fields) -> impl Iterator<Item = (&str, &Value)> + Clone {
     LISTS.into_iter().filter_map(|key| Some((key, fields.get(key)?)))
+}
+
+/// Returns the fields that have these keys in any case, in the order of the keys.
+fn in_any_case<'f>(
+    keys: &'static [&str],
+    fields: &'f Fields,
+) -> impl Iterator<Item = (&'f str, &'f Value)> + Clone {
+    keys.iter().flat_map(|wanted| {
+        let found = fields.iter().filter(|(key, _)| key.eq_ignore_ascii_case(wanted));
+        found.map(|(key, value)| (key.as_str(), value))
+    })
 }
 
 fn two_lists(first: &str, second: &str) -> String {
@@ -165,8 +181,11 @@ fn add_object(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
         return add_reply(fields, names);
     }
     match names.purpose {
-        Purpose::Ask if has_list => add_only_list(fields, names),
-        Purpose::Ask => Ok(names.add_row(&[name_in(fields)?], None)?),
+        Purpose::Ask if has_list => add_only_list(lists(fields), names),
+        Purpose::Ask => match name_field(fields) {
+            Some(field) => add_name(field, fields, names),
+            None => add_in_other_case(fields, names),
+        },
         Purpose::Spare if has_list => add_all_lists(fields, names),
         Purpose::Spare => add_all_names(fields, names),
     }
@@ -179,7 +198,7 @@ fn replies(fields: &Fields) -> Option<(&'static str, &[Value])> {
 }
 
 fn add_reply(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
-    let name = name_in(fields)?;
+    let (_, name) = name_field(fields).ok_or_else(|| no_name(fields))?;
     match fields.get("state").and_then(Value::as_str) {
         Some(NOT_RUN) if names.purpose == Purpose::Spare => return Ok(()),
         Some(SILENT) => names.silent.push(name.to_owned()),
@@ -189,19 +208,61 @@ fn add_reply(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
     Ok(if has_failed { names.add_failed(name) } else { names.add_sender(name) }?)
 }
 
-fn name_in(fields: &Fields) -> Result<&str, Mistake> {
-    NAMES.iter().find_map(|key| fields.get(*key)?.as_str()).ok_or_else(|| no_name(fields))
+/// Returns the preferred key with a name, and that name.
+fn name_field(fields: &Fields) -> Option<(&str, &str)> {
+    NAMES.into_iter().find_map(|key| Some((key, fields.get(key)?.as_str()?)))
+}
+
+/// Adds the node to ask of an object.
+fn add_name((key, name): (&str, &str), fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
+    if names.choice.is_none() {
+        let mut others = fields.iter().filter(|(other, _)| *other != key);
+        let other = others.find(|(_, value)| value.as_str().is_some_and(is_full_name));
+        names.choice = other.map(|(other, _)| (format!("key {key}"), format!("key {other}")));
+    }
+    Ok(names.add_row(&[name], None)?)
+}
+
+/// Adds the nodes of an object that has no known key in lower case.
+fn add_in_other_case(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
+    // Results have their keys in lower case. In another case, a failed reply would pass for a good one.
+    if in_any_case(&["replies", "statuscode"], fields).next().is_some() {
+        return Err(no_name(fields));
+    }
+    let mut lists = in_any_case(&LISTS, fields);
+    if lists.clone().next().is_none() {
+        let mut keys = in_any_case(&NAMES, fields);
+        let field = keys.find_map(|(key, value)| Some((key, value.as_str()?)));
+        return add_name(field.ok_or_else(|| no_name(fields))?, fields, names);
+    }
+    check_errors(in_any_case(&ERRORS, fields))?;
+    match names.purpose {
+        Purpose::Ask => add_only_list(lists, names),
+        Purpose::Spare => {
+            names.has_other_cells |= fields.len() > 1;
+            lists.try_for_each(|(key, list)| add_list(key, list, names))
+        }
+    }
 }
 
 fn no_name(fields: &Fields) -> Mistake {
     let keys: Vec<_> = fields.keys().take(5).map(String::as_str).collect();
-    format!("no node name in an object with the keys {}", keys.join(", ")).into()
+    let reason = format!(
+        "no node name in an object with the keys {}; a name is read from {}, and a list from {}",
+        keys.join(", "),
+        NAMES.join(", "),
+        LISTS.join(", ")
+    );
+    reason.into()
 }
 
 /// Adds the nodes to ask. Of two lists, the user may have meant either.
-fn add_only_list(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
-    let mut filled = lists(fields).filter(|(_, list)| has_elements(list));
-    let first = filled.next().or_else(|| lists(fields).next());
+fn add_only_list<'f>(
+    mut lists: impl Iterator<Item = (&'f str, &'f Value)> + Clone,
+    names: &mut Names,
+) -> Result<(), Mistake> {
+    let mut filled = lists.clone().filter(|(_, list)| has_elements(list));
+    let first = filled.next().or_else(|| lists.next());
     match (first, filled.next()) {
         (Some((first, _)), Some((second, _))) => {
             Err(Mistake::from(two_lists(first, second)).at(second))
@@ -220,6 +281,7 @@ fn add_all_lists<'f>(
         if LISTS.contains(&key.as_str()) {
             add_list(key, value, names)?;
         } else {
+            names.has_other_cells = true;
             add_nested(key, value, names).map_err(|mistake| mistake.at(key))?;
         }
     }
@@ -234,7 +296,7 @@ fn add_nested(key: &str, value: &Value, names: &mut Names) -> Result<(), Mistake
     match value {
         Value::String(text) if names_node || label == Some(Label::Name) => {
             let hosts = words(text).filter(|word| names_node || is_full_name(word));
-            Ok(names.add_row(&hosts.collect::<Vec<_>>(), None)?)
+            Ok(names.add_row(&hosts.take(NAMES_MAX + 1).collect::<Vec<_>>(), None)?)
         }
         Value::Array(values) => each(values, |value| {
             let is_name = |text: &&str| {
@@ -272,8 +334,12 @@ fn add_all_names(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
         }
     }
     if !row.has_name() {
-        return Err(no_name(fields));
+        return add_in_other_case(fields, names);
     }
+    let is_only_name =
+        |(key, value): (&String, &Value)| value.is_string() && Label::is_only_label(key);
+    names.has_other_cells =
+        names.has_other_cells || fields.len() > 1 || !fields.iter().all(is_only_name);
     row.add_to(names)?;
     if row.is_certain() {
         return Ok(());

@@ -1,14 +1,14 @@
 //! Lists as lines of text, with one or more columns. Every row gives a name, or the list is refused.
 
 mod header;
+mod pieces;
 
-use std::collections::BTreeSet;
-
-use self::header::Header;
-use super::entries::abbreviations;
+use self::header::{Header, known_headers, likely_separator};
+pub(super) use self::pieces::visit;
 use super::records::{Record, Records, SEPARATORS, before_comment, lines, unquoted};
-use super::row::{Label, Row};
-use super::{ListFormat, Names, Purpose, is_full_name, node};
+use super::row::{Label, Row, words};
+use super::spellings::abbreviations;
+use super::{ListFormat, NAMES_MAX, Names, Purpose, is_full_name, node};
 
 /// The names that spreadsheets give to a last row with totals.
 const SUMS: [&str; 4] = ["total", "totals", "grand total", "sum"];
@@ -21,8 +21,8 @@ const FORMULA_ERRORS: [&str; 8] =
 struct Table {
     /// The columns with names. Only a list of nodes to spare has several.
     columns: Vec<(usize, Label)>,
-    /// The number of cells in the header.
-    width: usize,
+    /// The cells of the header.
+    labels: Vec<String>,
     separator: char,
     /// True if the header has a blank after each separator, so that rows look like sentences.
     is_spaced: bool,
@@ -33,51 +33,37 @@ struct Table {
 /// # Errors
 /// Returns a description of the mistake, on one line.
 pub(super) fn read(text: &str, format: ListFormat, names: &mut Names) -> Result<(), String> {
-    // Excel may write the separator in a line before the table.
-    let text = text.strip_prefix("sep=").map_or(text, |rest| rest.trim_start_matches(SEPARATORS));
-    let separator = separator(text);
+    let text = without_separator_line(text);
+    let separator = likely_separator(text);
     let Some(header) = Header::find(text, separator, format) else {
         return read_plain(Records::new(text, separator), names);
     };
-    let Header { record, column, titles, mut rows } = header;
-    if record.width() > 1 && format == ListFormat::Text {
+    if header.record.width() > 1 && format == ListFormat::Text {
         return Err(format!(
             "line {} has several columns; a file with a table must have a name that ends in .csv",
-            record.line
+            header.record.line
         ));
     }
-    for line in titles {
+    for Record { line, .. } in &header.titles {
         let title = format!("line {line} is ignored, because it is above the table's header");
         names.left_out.push(title);
     }
-    let labels = record.cells.iter().enumerate();
-    let mut columns: Vec<_> =
-        labels.filter_map(|(at, cell)| Some((at, Label::of(cell)?))).collect();
-    columns.retain(|(at, _)| names.purpose == Purpose::Spare || *at == column);
-    // Beside `hostname`, a `Puppet server` is another node.
-    if columns.iter().any(|(_, label)| *label == Label::Sure) {
-        columns.retain(|(_, label)| *label != Label::Qualified);
-    }
-    let separator = rows.separator;
-    let is_spaced = is_spaced(record.text, separator);
-    let table = Table { columns, width: record.cells.len(), separator, is_spaced };
-    rows.comment_column = table.width - 1;
-    table.read(rows, names)
+    let table = Table::new(&header, names.purpose);
+    names.has_other_cells = table.labels.len() > 1 || !header.titles.is_empty();
+    table.read(table.rows(&header), names)
 }
 
-/// Returns the separator that occurs most often in the first line that has any.
-fn separator(text: &str) -> char {
-    // A title above a table has no separators.
-    let first = lines(text).map(before_comment).find(|line| line.contains(SEPARATORS));
-    let count = |separator: &char| first.unwrap_or_default().matches(*separator).count();
-    SEPARATORS.into_iter().rev().max_by_key(count).unwrap_or(',')
+/// Removes the line with the separator, which Excel may write before the table.
+fn without_separator_line(text: &str) -> &str {
+    text.strip_prefix("sep=").map_or(text, |rest| rest.trim_start_matches(SEPARATORS))
 }
 
 /// Reads a list without a header. Other data cannot be recognised there, so several columns must be
 /// full names, or one row of short ones.
 fn read_plain(records: Records<'_>, names: &mut Names) -> Result<(), String> {
     let no_header = |line: usize| {
-        format!("line {line} has several columns, but none has the header hostname or name")
+        let headers = known_headers();
+        format!("line {line} has several columns, but none has the header of names: {headers}")
     };
     let mut first_wide_line = None;
     let mut rows = 0;
@@ -98,7 +84,13 @@ fn read_plain(records: Records<'_>, names: &mut Names) -> Result<(), String> {
             return Err(no_header(line));
         }
         for cell in cells {
-            names.add_row(&[cell], Some(record.line)).map_err(|error| at_line(&error, &record))?;
+            names.add_row(&[cell], Some(record.line)).map_err(|error| {
+                let error = at_line(&error, &record);
+                if rows > 1 {
+                    return error;
+                }
+                format!("{error}; if that is a header, use one of these: {}", known_headers())
+            })?;
         }
     }
     Ok(())
@@ -110,9 +102,11 @@ fn has_column_behind_comment(line: &str) -> bool {
     // Tabs also align the words of a comment.
     let mut cells = comment.split([',', ';', '|']);
     let first = cells.next().unwrap_or_default();
-    let mut leading = before.split(SEPARATORS).chain([first.trim_start_matches('#')]);
-    !leading.any(|cell| is_full_name(unquoted(cell)))
-        && !comment.starts_with(' ')
+    let is_remark = comment.starts_with(' ')
+        || (first.starts_with(char::is_alphabetic) && first.contains(':'))
+        || words(first).any(is_full_name);
+    !is_remark
+        && !before.split(SEPARATORS).any(|cell| is_full_name(unquoted(cell)))
         && cells.any(|cell| !cell.starts_with(' ') && is_full_name(unquoted(cell)))
 }
 
@@ -126,6 +120,26 @@ fn check_formula(record: &Record<'_>) -> Result<(), String> {
 }
 
 impl Table {
+    fn new(header: &Header<'_>, purpose: Purpose) -> Self {
+        let labels = header.record.cells.clone();
+        let known = labels.iter().enumerate().filter_map(|(at, cell)| Some((at, Label::of(cell)?)));
+        let mut columns: Vec<_> =
+            known.filter(|(at, _)| purpose == Purpose::Spare || *at == header.column).collect();
+        // Beside `hostname`, a `Puppet server` is another node.
+        if columns.iter().any(|(_, label)| *label == Label::Sure) {
+            columns.retain(|(_, label)| *label != Label::Qualified);
+        }
+        let separator = header.rows.separator;
+        Self { columns, labels, separator, is_spaced: is_spaced(header.record.text, separator) }
+    }
+
+    /// Returns the records below the header.
+    fn rows<'t>(&self, header: &Header<'t>) -> Records<'t> {
+        let mut rows = header.rows.clone();
+        rows.comment_column = self.labels.len() - 1;
+        rows
+    }
+
     fn read(&self, rows: Records<'_>, names: &mut Names) -> Result<(), String> {
         let mut sum = None;
         for record in rows {
@@ -149,14 +163,30 @@ impl Table {
 
     fn add(&self, record: &Record<'_>, names: &mut Names) -> Result<(), String> {
         let mut row = Row { line: Some(record.line), ..Row::default() };
-        row.labelled.extend(self.names_in(&record.cells));
-        self.check_quoted_lines(record)?;
+        for (label, cell) in self.names_in(&record.cells) {
+            if is_list_of_hosts(cell) {
+                let hosts = lines(cell).map(str::trim).filter(|host| !host.is_empty());
+                row.labelled.extend(hosts.take(NAMES_MAX + 1).map(|host| (label, host)));
+            } else {
+                row.labelled.push((label, cell));
+            }
+        }
         if !row.has_name() {
             return Err(format!("line {} has no node name", record.line));
         }
         self.check_width(record)?;
-        if names.purpose == Purpose::Spare {
-            row.others.extend(record.text.split(self.separator).map(unquoted));
+        match names.purpose {
+            Purpose::Spare => {
+                names.has_other_cells |= record.width() > 1;
+                row.others.extend(record.text.split(self.separator).map(unquoted));
+            }
+            Purpose::Ask if record.cells.len() > 1 => {
+                names.left_out.extend(self.row_in_quotes(record));
+                if names.choice.is_none() {
+                    names.choice = self.choice(record);
+                }
+            }
+            Purpose::Ask => {}
         }
         row.add_to(names).map_err(|error| at_line(&error, record))
     }
@@ -170,7 +200,7 @@ impl Table {
 
     fn is_sum(&self, record: &Record<'_>) -> bool {
         let is_sum = |cell: &str| SUMS.iter().any(|sum| sum.eq_ignore_ascii_case(cell));
-        self.width > 1
+        self.labels.len() > 1
             && record.cells.iter().any(|cell| is_sum(cell))
             && !record.cells.iter().any(|cell| is_full_name(cell))
             && self.names_in(&record.cells).all(|(_, name)| name.is_empty() || is_sum(name))
@@ -183,12 +213,12 @@ impl Table {
             record.text.rsplit_once('#').is_some_and(|(_, end)| !end.starts_with(' '));
         let uncut = has_comment.then(|| self.cells_of(record.text)).flatten();
         let cells = uncut.as_ref().unwrap_or(&record.cells);
-        if cells.iter().skip(self.width).all(String::is_empty) {
+        if cells.iter().skip(self.labels.len()).all(String::is_empty) {
             return Ok(());
         }
         let full = cells.iter().filter(|cell| is_full_name(before_comment(cell))).count();
         let full_names = self.names_in(cells).filter(|(_, name)| is_full_name(name)).count();
-        let is_first = self.width > 1 && self.columns.iter().all(|(at, _)| *at == 0);
+        let is_first = self.labels.len() > 1 && self.columns.iter().all(|(at, _)| *at == 0);
         if full <= full_names && (full_names > 0 || is_first) {
             return Ok(());
         }
@@ -245,32 +275,32 @@ impl Table {
             })
     }
 
-    /// Refuses a cell of several lines that has swallowed a row, because a stray quote has closed it.
-    fn check_quoted_lines(&self, record: &Record<'_>) -> Result<(), String> {
-        if lines(record.text).nth(1).is_none() {
-            return Ok(());
-        }
-        // Whole cells of this row are in other columns of its later lines.
-        let own: BTreeSet<_> = record.cells.iter().map(|cell| before_comment(cell)).collect();
-        for line in lines(record.text) {
-            let cells: Vec<_> = line.split(self.separator).map(str::to_owned).collect();
-            let has_columns = cells.len() > 1 && !is_spaced(line, self.separator);
-            let is_other_node = |name: &&str| {
-                let bare = name.trim_matches('"');
-                let is_name = is_full_name(bare) || (has_columns && node(name).is_ok());
-                is_name && !own.contains(bare)
-            };
-            let names = self.names_in(&cells).map(|(_, name)| name);
-            let moved =
-                cells.iter().map(String::as_str).filter(|it| has_columns && is_full_name(it));
-            if let Some(name) = names.chain(moved).find(is_other_node) {
-                return Err(format!(
-                    "line {} has a quote that is not closed before the row of {name}",
-                    record.line
-                ));
-            }
-        }
-        Ok(())
+    /// Returns a warning if a line of a cell looks like a row, which two stray quotes have enclosed.
+    fn row_in_quotes(&self, record: &Record<'_>) -> Option<String> {
+        let (column, _) = self.columns.first()?;
+        let own = before_comment(record.cells.get(*column)?);
+        let mut later = record.text.lines().zip(record.line..).skip(1);
+        later.find_map(|(text, line)| {
+            let cells = text.split(self.separator);
+            let name = unquoted(cells.clone().nth(*column)?);
+            let is_row = cells.count() == self.labels.len()
+                && !is_spaced(text, self.separator)
+                && node(name).is_ok()
+                && is_full_name(name) == is_full_name(own)
+                && !record.cells.iter().any(|cell| before_comment(cell) == name);
+            is_row.then(|| {
+                format!("{name} is not asked, because line {line} is part of a cell in quotes")
+            })
+        })
+    }
+
+    /// Returns the column with the names, and another in which this row has a full host name.
+    fn choice(&self, record: &Record<'_>) -> Option<(String, String)> {
+        let (used, _) = self.columns.first()?;
+        let mut cells = record.cells.iter().enumerate();
+        let (other, _) = cells.find(|(at, cell)| at != used && is_full_name(cell))?;
+        let describe = |at: usize| Some(format!("column {} ({})", at + 1, self.labels.get(at)?));
+        Some((describe(*used)?, describe(other)?))
     }
 
     /// Splits a record into cells as if it had no comment. Returns `None` if a quote is not closed.
@@ -279,6 +309,12 @@ impl Table {
         records.comment_column = usize::MAX;
         records.next().map_or(Some(Vec::new()), |record| Some(record.ok()?.cells))
     }
+}
+
+/// Returns true if a cell has several lines, each with a full host name.
+fn is_list_of_hosts(cell: &str) -> bool {
+    cell.contains('\n')
+        && lines(cell).map(str::trim).all(|line| line.is_empty() || is_full_name(line))
 }
 
 /// Returns true if every separator in a text is followed by a blank, as in a sentence.

@@ -1,23 +1,42 @@
-//! Writes random lists in every format. Each must spare all of its nodes, or be refused.
+//! Writes random lists in every format. Each must spare all nodes that it names, or stop the command.
 
+use std::path::Path;
+
+use antiphon_wire::Identity;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{RngCore as _, SeedableRng as _};
 use serde_json::{Value, json};
 
-use super::tests::spared;
+use super::Excluded;
 use crate::discovery::ListFormat;
+use crate::one_line;
 
 const LISTS: u64 = 600;
 
 const NAME_LABELS: [&str; 6] = ["hostname", "fqdn", "certname", "name", "host", "node"];
-const OTHER_LABELS: [&str; 5] = ["ticket", "reason", "Ticket #", "until", "os.family"];
+const OTHER_LABELS: [&str; 7] =
+    ["ticket", "reason", "Ticket #", "until", "os.family", "standby", "data"];
+/// Labels of nodes that the reader does not know.
+const UNKNOWN_LABELS: [&str; 4] = ["VM Name", "Rechner", "Standby host", "CI"];
 const LIST_KEYS: [&str; 4] = ["nodes", "hosts", "servers", "identities"];
 
 /// Values of other columns. Those of `TRICKY` may make a list ambiguous.
 const PLAIN: [&str; 7] = ["4711", "ops", "", "see #4711", "a, b; c", "5\" disk", "one\ntwo words"];
 const TRICKY: [&str; 10] =
     ["#4711", "# 4711", "#DIV/0!", "#", "\"open", "shut\"", "a,b", "alice.smith", "Total", "a # b"];
-const COMMENTS: [&str; 5] = ["# freeze", "#", "  # until Friday, ask ops", "# \"open", "####"];
+const COMMENTS: [&str; 6] = [
+    "# freeze",
+    "#",
+    "  # until Friday, ask ops",
+    "# \"open",
+    "####",
+    "# web0.us.example.net is done",
+];
+
+/// A node that only comments name.
+const UNLISTED: &str = "web0.us.example.net";
+/// The number of nodes that other columns may name.
+const PEERS: usize = 3;
 
 struct Writer {
     random: ChaCha8Rng,
@@ -47,10 +66,26 @@ impl Writer {
         if self.is_ordinary || self.below(2) == 0 { self.pick(&PLAIN) } else { self.pick(&TRICKY) }
     }
 
+    /// Returns a value for another column than that of the nodes. It may name a further node.
+    fn other_value(&mut self) -> String {
+        if self.is_ordinary || self.below(6) > 0 {
+            return self.value().to_owned();
+        }
+        let name =
+            format!("peer{}{}", self.below(PEERS), self.pick(&["", ".us", ".us.example.net"]));
+        let name = if self.below(3) == 0 { name.to_uppercase() } else { name };
+        self.pick(&["@", "@", "after @.", "(@)", "a,@", "first\n @", "see#4711/@"])
+            .replace('@', &name)
+    }
+
     /// Returns different labels in random order, and the index of that with the nodes.
     fn labels(&mut self) -> (Vec<&'static str>, usize) {
-        let own = self.pick(&NAME_LABELS);
+        let is_known = self.is_ordinary || self.below(3) > 0;
+        let own = if is_known { self.pick(&NAME_LABELS) } else { self.pick(&UNKNOWN_LABELS) };
         let mut labels = vec![self.pick(&OTHER_LABELS)];
+        if !is_known {
+            labels.insert(self.below(2), self.pick(&NAME_LABELS));
+        }
         for _ in 0..self.below(4) {
             let is_rival = !self.is_ordinary && self.below(2) == 0;
             let label = if is_rival { self.pick(&NAME_LABELS) } else { self.pick(&OTHER_LABELS) };
@@ -68,8 +103,23 @@ impl Writer {
         let (labels, column) = self.labels();
         let mut rows = vec![labels.iter().map(ToString::to_string).collect()];
         for node in self.nodes.clone() {
-            let cell = |at| if at == column { node.clone() } else { self.value().to_owned() };
-            rows.push((0..labels.len()).map(cell).collect());
+            let cell = |at| {
+                if at == column {
+                    node.clone()
+                } else if NAME_LABELS.contains(&labels[at]) && self.below(4) > 0 {
+                    "esx1.eu.example.net".to_owned()
+                } else {
+                    self.other_value()
+                }
+            };
+            let mut row: Vec<String> = (0..labels.len()).map(cell).collect();
+            // Such a line is a comment, unless the reader can recognise its node.
+            let is_recognised = NAME_LABELS.contains(&labels[column])
+                && (node.contains('.') || !NAME_LABELS.contains(&labels[0]));
+            if row[0].starts_with('#') && !is_recognised {
+                row[0] = "4711".to_owned();
+            }
+            rows.push(row);
         }
         rows
     }
@@ -171,8 +221,18 @@ impl Writer {
     }
 }
 
+/// Returns the nodes of a fleet that act despite a list, or the error that stops the command.
+fn acting(text: &str, format: ListFormat, fleet: &[String]) -> Result<Vec<String>, String> {
+    let excluded = Excluded::parse(text.to_owned(), format, Path::new("list"));
+    let excluded = excluded.map_err(|error| one_line(&error))?;
+    let fleet = fleet.iter().map(|name| name.parse::<Identity>().unwrap());
+    let (left_out, acting): (Vec<_>, Vec<_>) = fleet.partition(|it| excluded.nodes.contains(it));
+    excluded.own.check(&left_out, &acting).map_err(|error| one_line(&error))?;
+    Ok(acting.iter().map(ToString::to_string).collect())
+}
+
 #[test]
-fn random_list_spares_all_its_nodes_or_is_refused() {
+fn random_list_spares_all_nodes_that_it_names_or_stops() {
     type Write = fn(&mut Writer) -> String;
     let formats: [(ListFormat, Write); 4] = [
         (ListFormat::Text, Writer::text),
@@ -180,17 +240,31 @@ fn random_list_spares_all_its_nodes_or_is_refused() {
         (ListFormat::Json, Writer::json),
         (ListFormat::Yaml, Writer::yaml),
     ];
+    let mut wrong = Vec::new();
+    let mut stopped_by_other_cells = 0;
     for seed in 0..LISTS {
         for (format, write) in formats {
             let mut writer = Writer::new(seed);
             let text = write(&mut writer);
-            let result = spared(&text, format);
+            let peers = (0..PEERS).map(|index| format!("peer{index}"));
+            let named = peers.filter(|peer| text.to_lowercase().contains(peer));
+            let mut fleet: Vec<_> = named.map(|peer| format!("{peer}.us.example.net")).collect();
+            fleet.extend(writer.nodes.clone());
+            fleet.push(UNLISTED.to_owned());
+
+            let result = acting(&text, format, &fleet);
+
             let is_right = match &result {
-                Ok(names) if writer.is_ordinary => *names == writer.nodes,
-                Ok(names) => writer.nodes.iter().all(|node| names.contains(node)),
-                Err(error) => !writer.is_ordinary && error.contains("line "),
+                Ok(acting) => acting == &[UNLISTED],
+                Err(error) => {
+                    !writer.is_ordinary && (error.contains("line ") || error.contains("resembles"))
+                }
             };
-            assert!(is_right, "seed {seed}: {result:?}\n{text}");
+            wrong.extend((!is_right).then(|| format!("seed {seed}: {result:?}\n{text}")));
+            stopped_by_other_cells +=
+                u64::from(result.is_err_and(|it| it.contains("list that node")));
         }
     }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(stopped_by_other_cells > LISTS / 10, "{stopped_by_other_cells}");
 }

@@ -4,7 +4,8 @@ use crate::one_line;
 
 /// Returns the sorted names that a text spares, or the error.
 pub(super) fn spared(text: &str, format: ListFormat) -> Result<Vec<String>, String> {
-    let excluded = Excluded::parse(text, format, Path::new("list")).map_err(|it| one_line(&it))?;
+    let excluded =
+        Excluded::parse(text.to_owned(), format, Path::new("list")).map_err(|it| one_line(&it))?;
     let names: BTreeSet<_> = excluded.nodes.iter().map(ToString::to_string).collect();
     Ok(names.into_iter().collect())
 }
@@ -17,7 +18,7 @@ fn asked(text: &str) -> Result<Vec<String>, String> {
 
 /// Returns the unmatched entries of a list for these nodes, or the error.
 fn unmatched(text: &str, nodes: &str) -> Result<String, String> {
-    let excluded = Excluded::parse(text, ListFormat::Guess, Path::new("list")).unwrap();
+    let excluded = Excluded::parse(text.to_owned(), ListFormat::Guess, Path::new("list")).unwrap();
     let nodes = nodes.split(' ').map(|name| name.parse::<Identity>().unwrap());
     let (left_out, remaining): (Vec<_>, Vec<_>) = nodes.partition(|it| excluded.nodes.contains(it));
     let unmatched = excluded.own.check(&left_out, &remaining);
@@ -39,7 +40,7 @@ fn result_counts_with_all_nodes_that_it_asked() {
     for text in [request, task] {
         std::fs::write(&path, text).unwrap();
         assert_eq!(Excluded::of_result_file(&path).unwrap(), expected);
-        assert_eq!(Excluded::parse(text, ListFormat::Text, &path).unwrap(), expected);
+        assert_eq!(Excluded::parse(text.to_owned(), ListFormat::Text, &path).unwrap(), expected);
     }
 }
 
@@ -57,6 +58,13 @@ fn ordinary_table_gives_every_row() {
         "# freeze, December\nticket,hostname\n1,db1.eu\n# next week, perhaps\n\n,\n2,db2.us\n",
         "hostname,reason\n#db3.eu,done\ndb1.eu,#DIV/0!\n# db4.eu,done\ndb2.us,move, urgent\n",
         "hostname,reason\ndb1.eu,\"first\n# second, \"\"third\"\"\"\ndb2.us,5\" disk\n",
+        "hostname,reason\ndb1.eu,\"see\nwiki.example.net\"\ndb2.us,\"disks:\r\nsda,sdb\"\n",
+        "reason,hostname\n\"steps:\nstop,start\n\",db1.eu\nmove,db2.us\n",
+        "hostname,reason\n\"db1.eu\ndb2.us\",move\n",
+        "db1.eu\n#removed: a.example.net,b.example.net\ndb2.us\n#done: a,b.example.net\n",
+        "Server Name,Owner\ndb1.eu,ops\ndb2.us,ops\n",
+        "[{\"Hostname\": \"db1.eu\"}, {\"NAME\": \"db2.us\"}]",
+        "Hosts:\n- Name: db1.eu\n- Name: db2.us\n",
         "Freeze, December\nhostname;owner\ndb1.eu;Smith, A.\ndb2.us;ops\nTotal;2\n",
         "# db3.eu\n#db4.eu,db5.eu\ndb1.eu # see a,\"b\rdb2.us#4711\n",
     ] {
@@ -78,7 +86,6 @@ fn row_without_a_name_is_refused_with_its_line() {
         ("ticket,hostname\n,#REF!\n", "line 2 has no node name"),
         ("hostname,reason\ndb2.us,\"do not touch\ndb1.eu,move\n", "line 2 has a quote"),
         ("hostname,reason\ndb2.us,\"no\ndb1.eu,move\ndb3.eu,\"no\"\n", "line 2 has a quote"),
-        ("hostname,reason\ndb2,\"no\ndb1,disk of 5\"\n", "before the row of db1"),
         ("reason,hostname\nrestore, urgent,db1.eu\n", "line 2 has more cells"),
         ("hostname\ndb1.eu,db2.us\n", "line 2 has more cells"),
         ("db1.eu,server\ndb2.us,desktop\n", "line 1 has several columns"),
@@ -142,6 +149,51 @@ fn only_one_column_or_key_is_asked() {
 }
 
 #[test]
+fn further_labels_count_only_without_the_usual_ones() {
+    for (text, expected) in [
+        ("Server Name\ndb1\n", "db1"),
+        ("Server Name,Host\nvm1.eu,esx1.eu\n", "esx1.eu"),
+        ("Server Name,Report\nhostname,owner\ndb1.eu,ops\n", "db1.eu"),
+        ("- {Certname: a, node: b}\n", "b"),
+        ("- {name: a, Hosts: [b]}\n", "a"),
+        ("- {Name: a, Hosts: [b]}\n", "b"),
+    ] {
+        assert_eq!(asked(text).unwrap(), [expected], "{text}");
+    }
+    assert!(asked(r#"{"Sender": "db1", "StatusCode": 1}"#).is_err());
+}
+
+#[test]
+fn refusal_names_the_labels_that_are_read() {
+    for text in ["Rechner,Ort\ndb1.eu,Malta\n", "VM Name\ndb1.eu\n", "VM Name,Owner\ndb1,ops\n"] {
+        let error = asked(text).unwrap_err();
+        assert!(error.contains("certname, identity") && error.ends_with("server name"), "{error}");
+    }
+    let error = asked("- rechner: db1.eu\n").unwrap_err();
+    assert!(error.contains("fqdn, hostname") && error.contains("nodes, hosts"), "{error}");
+}
+
+#[test]
+fn choice_among_columns_with_hosts_is_noted() {
+    let notes = |text| parse_list(text, ListFormat::Guess, Path::new("list")).unwrap().notes;
+    assert_eq!(
+        notes("VM Name,Host\n,esx1.eu\nvm2.eu,esx2.eu\n"),
+        [
+            "node list list: the nodes are those in column 2 (Host); column 1 (VM Name) also has host names"
+        ]
+    );
+    assert!(notes("- {name: vm1.eu, host: esx1.eu}\n")[0].contains("in key name; key host also"));
+    assert!(notes("hostname,address\ndb1.eu,10.0.0.1\n").is_empty());
+}
+
+#[test]
+fn row_between_two_stray_quotes_is_named() {
+    let text = "hostname,reason\ndb2,\"no\ndb1,disk of 5\"\n";
+    let list = parse_list(text, ListFormat::Guess, Path::new("list")).unwrap();
+    assert_eq!(list.troubles, ["db1 is not asked, because line 3 is part of a cell in quotes"]);
+}
+
+#[test]
 fn output_of_a_failed_command_is_not_an_empty_list() {
     for text in [
         r#"{"replies":[]}"#,
@@ -152,6 +204,7 @@ fn output_of_a_failed_command_is_not_an_empty_list() {
         r#"[{"error":"stopped","replies":[]}]"#,
         r#"{"error":"timeout","state":"failed","nodes":[]}"#,
         r#"{"error":"timeout","host":"puppetdb"}"#,
+        r#"{"Error":"timeout","Nodes":[]}"#,
     ] {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, text).unwrap();
@@ -197,6 +250,7 @@ mod slow {
             ("n\n".repeat(NAMES_MAX + 1), "more than 1000000 names"),
             (format!("{{\"nodes\": [{}{{}}]}}", "{},".repeat(250_000)), "250000 objects"),
             ("- name: n\n".repeat(250_001), "250000 objects"),
+            ("k:\n n: 1\n".repeat(250_001), "250000 objects"),
         ] {
             let error = spared(&text, ListFormat::Text).unwrap_err();
             assert!(error.contains(problem), "{error}");

@@ -1,8 +1,10 @@
 //! Finds the header of a table.
 
-use crate::discovery::list::records::{Record, Records, SEPARATORS, before_comment, unquoted};
+use crate::discovery::list::records::{
+    Record, Records, SEPARATORS, before_comment, lines, unquoted,
+};
 use crate::discovery::list::row::Label;
-use crate::discovery::list::{ListFormat, NAMES_MAX, is_full_name};
+use crate::discovery::list::{ListFormat, NAMES_MAX, is_full_name, node};
 
 /// The possible headers of the column with the names, in order of preference.
 const HEADERS: [&str; 12] = [
@@ -20,6 +22,9 @@ const HEADERS: [&str; 12] = [
     "server",
 ];
 
+/// The headers that count only in a text without any of [`HEADERS`].
+const FALLBACK_HEADERS: [&str; 1] = ["server name"];
+
 /// The number of rows in which the header is searched.
 const HEADER_ROWS_MAX: usize = 10;
 
@@ -28,8 +33,8 @@ pub(super) struct Header<'t> {
     pub(super) record: Record<'t>,
     /// The preferred column with names.
     pub(super) column: usize,
-    /// The numbers of the lines above it, such as the title of a report.
-    pub(super) titles: Vec<usize>,
+    /// The lines above it, such as the title of a report.
+    pub(super) titles: Vec<Record<'t>>,
     /// The records below it.
     pub(super) rows: Records<'t>,
 }
@@ -39,11 +44,14 @@ impl<'t> Header<'t> {
     /// title.
     pub(super) fn find(text: &'t str, likely: char, format: ListFormat) -> Option<Self> {
         let others = SEPARATORS.into_iter().filter(|separator| *separator != likely);
-        let mut separators = [likely].into_iter().chain(others);
-        separators.find_map(|separator| Self::search(Records::new(text, separator), format))
+        let separators = [likely].into_iter().chain(others);
+        [HEADERS.as_slice(), &FALLBACK_HEADERS].into_iter().find_map(|headers| {
+            let search = |separator| Self::search(Records::new(text, separator), headers, format);
+            separators.clone().find_map(search)
+        })
     }
 
-    fn search(mut rows: Records<'t>, format: ListFormat) -> Option<Self> {
+    fn search(mut rows: Records<'t>, headers: &[&str], format: ListFormat) -> Option<Self> {
         rows.comment_column = usize::MAX;
         let mut titles = Vec::new();
         while titles.len() < HEADER_ROWS_MAX {
@@ -55,7 +63,7 @@ impl<'t> Header<'t> {
             // With the wrong separator, a row is one cell. So its name is looked for in its text.
             let mut cells = before_comment(record.text).split(SEPARATORS);
             let has_node = cells.any(|cell| is_full_name(unquoted(cell)));
-            let column = preferred_column(&record).filter(|column| {
+            let column = preferred_column(&record, headers).filter(|column| {
                 record.width() > 1 || (titles.is_empty() && heads_list(&record, *column, &rows))
             });
             // `db1.example.net,server` is a row, but `name,os.family` is a header.
@@ -66,10 +74,23 @@ impl<'t> Header<'t> {
             if format == ListFormat::Text || has_node {
                 return None;
             }
-            titles.push(record.line);
+            titles.push(record);
         }
         None
     }
+}
+
+/// Returns the headers of a column with names, for a message.
+pub(super) fn known_headers() -> String {
+    [HEADERS.as_slice(), &FALLBACK_HEADERS].concat().join(", ")
+}
+
+/// Returns the separator that occurs most often in the first line that has any.
+pub(super) fn likely_separator(text: &str) -> char {
+    // A title above a table has no separators.
+    let first = lines(text).map(before_comment).find(|line| line.contains(SEPARATORS));
+    let count = |separator: &char| first.unwrap_or_default().matches(*separator).count();
+    SEPARATORS.into_iter().rev().max_by_key(count).unwrap_or(',')
 }
 
 /// Returns the cells of a possible header. A `#` that ends a cell means "number", as in `Ticket #`.
@@ -90,10 +111,10 @@ fn labels(record: &Record<'_>, separator: char) -> Vec<String> {
     labels
 }
 
-fn preferred_column(record: &Record<'_>) -> Option<usize> {
+fn preferred_column(record: &Record<'_>, headers: &[&str]) -> Option<usize> {
     let column =
         |header: &&str| record.cells.iter().position(|cell| cell.eq_ignore_ascii_case(header));
-    HEADERS.iter().find_map(column)
+    headers.iter().find_map(column)
 }
 
 fn label_at(record: &Record<'_>, column: usize) -> Option<Label> {
@@ -102,7 +123,8 @@ fn label_at(record: &Record<'_>, column: usize) -> Option<Label> {
 
 /// Returns true if the only word of a first line is a header. `server` may also be a short name.
 fn heads_list(record: &Record<'_>, column: usize, rows: &Records<'_>) -> bool {
-    if label_at(record, column) == Some(Label::Sure) {
+    let may_be_name = record.cells.get(column).is_some_and(|cell| node(cell).is_ok());
+    if !may_be_name || label_at(record, column) == Some(Label::Sure) {
         return true;
     }
     let mut rows = rows.clone();
