@@ -42,7 +42,7 @@ fn other_cell_that_names_an_acting_node_stops_with_its_place() {
         ("hostname,standby\ndb1.eu.example.net,\na.eu,db1\n", "has db1, and db1.us."),
         ("hostname\na.eu,db2\n", "line 2, column 2 has db2,"),
         ("hostname,db2\na.eu,yes\n", "line 1, column 2 has db2,"),
-        ("Move of db2\nhostname\na.eu\n", "line 1, column 1 has db2,"),
+        ("Move of db2\nhostname,owner\na.eu,ops\n", "line 1, column 1 has db2,"),
         ("\u{feff}sep=;\nhost;VM ID\n#4711;db2\n", "line 3, column 2 (VM ID) has db2,"),
         ("- host: a.eu\n  standby: db2\n", "line 2, column 12 (standby) has db2,"),
         ("- host: a.eu\n  also: db2\n  also: none\n", "line 2, column 9 (also) has db2,"),
