@@ -109,8 +109,37 @@ pub struct ReachAnswer {
     /// The regions among these from which an export rule keeps the [`Intent`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excluded_regions: Vec<String>,
+    /// The reason for each of the other regions that does not get the request. Gateways of 0.6.0 give none.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub unasked: BTreeMap<String, Unasked>,
     /// The names in the question that stand for no region.
     pub unknown_federations: Vec<String>,
+}
+
+/// The reason why a known region is not asked. If gateways differ, the later variant counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Unasked {
+    /// It is in the list of regions, but has never joined.
+    NeverJoined,
+    /// The gateways of the client's region do not export the collective.
+    NotExportedHere,
+    /// The gateways of the client's region only observe the collective.
+    ObservedHere,
+    /// It does not export the collective.
+    NotExported,
+    /// It only observes the collective.
+    Observed,
+    /// An export rule of the client's region keeps the [`Intent`] from it.
+    ExportRule,
+    /// A federated client has not named it.
+    NotFederated,
+    /// The request is meant for it, but its gateways have stopped in order, and it is not expected back.
+    /// Operators see it as lost until their adverts expire.
+    Stopped,
+    /// A reason of a later release, or none from an earlier one.
+    #[serde(other)]
+    Unknown,
 }
 
 /// Another gateway on the client's broker.

@@ -65,6 +65,7 @@ mod siblings;
 mod sites;
 mod spokes;
 mod teams;
+mod unasked;
 mod undrain;
 mod unlisted;
 mod updated_routes;

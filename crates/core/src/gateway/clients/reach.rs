@@ -10,7 +10,8 @@ use std::{
 
 use antiphon_wire::Cluster;
 use antiphon_wire::reach::{
-    ClockRange, Delivery, Obstacle, ObstacleKind, ReachAnswer, ReachQuestion, RegionReport, Sibling,
+    ClockRange, Delivery, Obstacle, ObstacleKind, ReachAnswer, ReachQuestion, RegionReport,
+    Sibling, Unasked,
 };
 
 use crate::{
@@ -73,9 +74,7 @@ impl Answering<'_> {
         views.retain(|view| !never_joined.contains(&view.region));
         if self.is_federated() {
             self.add_federated(&views, &mut answer);
-        } else if self.is_forwarded_here()
-            || gateway.rules.leaves_to_sibling(&question.collective, gateway.view())
-        {
+        } else if self.leaves_region() {
             for view in views.iter().filter(|view| view.gateways > 0 && self.is_meant(view)) {
                 answer.regions.insert(view.region.to_string(), self.report(view));
             }
@@ -100,7 +99,66 @@ impl Answering<'_> {
             .iter()
             .filter(|view| !view.ours && !view.native && self.is_excluded(&view.region));
         answer.excluded_regions = excluded.map(|view| view.region.to_string()).collect();
+        let reasons = views.iter().filter_map(|view| Some((&view.region, self.unasked(view)?)));
+        answer.unasked = reasons
+            .chain(never_joined.iter().map(|region| (region, Unasked::NeverJoined)))
+            .filter(|(region, _)| !answer.regions.contains_key(region.as_str()))
+            .map(|(region, reason)| (region.to_string(), reason))
+            .collect();
         answer
+    }
+
+    /// Returns true if this gateway or a sibling is meant to forward the collective.
+    fn leaves_region(&self) -> bool {
+        let Self { gateway, question, .. } = *self;
+        self.is_forwarded_here()
+            || gateway.rules.leaves_to_sibling(&question.collective, gateway.view())
+    }
+
+    /// Returns why a region without a report is not asked, or `None` if it may get the request without
+    /// a gateway.
+    fn unasked(&self, view: &RegionView) -> Option<Unasked> {
+        let Self { gateway, question, .. } = *self;
+        if self.is_federated() {
+            if !self.is_forwarded_here() {
+                return None;
+            }
+            let region_of = |name: &Cluster| gateway.config.federation.get(name.as_str());
+            if question.federations.iter().all(|name| region_of(name) != Some(&view.region)) {
+                return Some(Unasked::NotFederated);
+            }
+        } else if view.ours || view.native {
+            return None;
+        }
+        Some(if let Some(reason) = self.lack_of_collective(view) {
+            reason
+        } else if self.is_excluded(&view.region) {
+            Unasked::ExportRule
+        } else if self.leaves_region() {
+            // All gateways of a region that is not lost may observe, and hide their broker.
+            if view.is_lost() { Unasked::Stopped } else { Unasked::Observed }
+        } else if gateway.config.export.contains(&question.collective) {
+            Unasked::ObservedHere
+        } else {
+            Unasked::NotExportedHere
+        })
+    }
+
+    /// Returns why a region takes no requests in the collective, if that is known.
+    fn lack_of_collective(&self, view: &RegionView) -> Option<Unasked> {
+        let collective = &self.question.collective;
+        let has = |names: &[String]| names.iter().any(|name| name == collective.as_str());
+        // The view leaves out the offers of gateways that have stopped in order.
+        let database = self.gateway.adverts.database();
+        let gateways = database.gateways_of(&view.region).filter(|_| view.gateways == 0);
+        let last: Vec<_> = gateways.filter_map(|gateway| database.offer(gateway)).collect();
+        if has(&view.collectives) || last.iter().any(|it| it.collectives.contains(collective)) {
+            None
+        } else if has(&view.observed) || last.iter().any(|it| it.observed.contains(collective)) {
+            Some(Unasked::Observed)
+        } else {
+            (!last.is_empty() || !self.may_hold(view)).then_some(Unasked::NotExported)
+        }
     }
 
     /// Returns true if this gateway forwards such requests. The client prefers the view of one that does.
@@ -147,6 +205,10 @@ impl Answering<'_> {
 
     /// Returns true if a region may have the collective, and our rules let the command go there.
     fn is_meant(&self, view: &RegionView) -> bool {
+        self.may_hold(view) && (view.ours || !self.is_excluded(&view.region))
+    }
+
+    fn may_hold(&self, view: &RegionView) -> bool {
         // A gateway may not know the collectives of a region that was lost before it started. Peers
         // pass on only recent adverts, so it may have the topology without the offer.
         let database = self.gateway.adverts.database();
@@ -155,8 +217,7 @@ impl Answering<'_> {
             && view.collectives.is_empty()
             && view.observed.is_empty();
         let collective = self.question.collective.as_str();
-        let may_hold = is_unknown || view.collectives.iter().any(|name| name == collective);
-        may_hold && (view.ours || !self.is_excluded(&view.region))
+        is_unknown || view.collectives.iter().any(|name| name == collective)
     }
 
     fn is_excluded(&self, region: &RegionId) -> bool {
