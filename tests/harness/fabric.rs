@@ -43,6 +43,8 @@ impl Fabric {
         let mut options = Options::new(&folder.path().join("lab"), &program());
         options.nodes = 2;
         options.key_cache = Some(&*KEYS);
+        // Tests also cover regions that are known only by their links, and name others themselves.
+        options.names_regions = false;
         adjust(&mut options);
         let progress = Arc::new(Terminal::default());
         let lab = Lab::up(&options, progress).await.expect("a lab");

@@ -34,6 +34,9 @@ pub struct Options {
     /// True if each region has its own CA and issuer, which the nodes of other regions do not
     /// trust. The gateways then vouch for callers from other regions.
     pub own_cas: bool,
+    /// True if the gateways name all regions, as those of an installation do. A region is then missing
+    /// even after an orderly stop.
+    pub names_regions: bool,
     /// The keys of other labs, which this one uses too. Its CAs are new in any case, so that labs do
     /// not trust each other.
     pub key_cache: Option<&'static KeyCache>,
@@ -86,6 +89,7 @@ impl Options {
             v2_nodes: 0,
             brokers: 1,
             own_cas: false,
+            names_regions: true,
             key_cache: None,
             relayed: Relayed::Nothing,
             gateway_settings: toml::Table::new(),

@@ -71,6 +71,7 @@ impl Start<'_> {
                 "http": { "listen": http },
             }));
             config.extend(self.trust(&place.region));
+            merge(&mut config, &self.named_regions());
             merge(&mut config, &self.options.gateway_settings);
             let file = self.files.region(&region.name)?.join(format!("{}.toml", place.gateway));
             fs::write(&file, config.to_string()).map_err(|source| UpError::write(&file, source))?;
@@ -94,6 +95,16 @@ impl Start<'_> {
             }
         }
         Ok(places)
+    }
+
+    /// Returns the settings with which a gateway expects all regions. They need no host names, because
+    /// the certificates have URIs.
+    fn named_regions(&self) -> Table {
+        if !self.options.names_regions {
+            return Table::new();
+        }
+        let names: BTreeMap<_, _> = self.keys.keys().map(|region| (region, json!([]))).collect();
+        table(&json!({ "identity": { "names": names } }))
     }
 
     fn broker(&self, region: &Region, gateway: &str, relays: &Relays) -> Table {
