@@ -14,12 +14,15 @@ const NODES_NAMED: usize = 10;
 /// The maximum number of lines, because a hub may have a thousand sites.
 const REGIONS_NAMED: usize = 50;
 
+/// The key in [`Missed::nodes`] for listed nodes whose region is unknown. No region can have this name.
+pub(crate) const UNKNOWN_REGION: &str = "*";
+
 /// The comparison of a discovery with the regions' lists of nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Missed {
-    /// The known nodes that may match and have not answered the discovery, by region. Left out if there
-    /// are none.
+    /// The known nodes that may match and have not answered the discovery, by region. The key `*` has
+    /// listed nodes that answer no ping, and whose region is unknown. Left out if there are none.
     #[serde(rename = "missed_nodes", default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("$comment" = "since 0.6.0"))]
     pub nodes: BTreeMap<String, MissedInRegion>,
@@ -82,6 +85,15 @@ impl Missed {
             .collect()
     }
 
+    /// Adds listed nodes that do not answer, unless a region has named them.
+    pub(crate) fn add_listed<'a>(&mut self, silent: impl Iterator<Item = &'a str>) {
+        let named: BTreeSet<_> = self.names().collect();
+        let new: Vec<_> = silent.filter(|name| !named.contains(name)).map(str::to_owned).collect();
+        if !new.is_empty() {
+            self.nodes.entry(UNKNOWN_REGION.to_owned()).or_default().silent.extend(new);
+        }
+    }
+
     /// Removes the names for which a command is not meant.
     pub(crate) fn retain(&mut self, is_meant: impl Fn(&str) -> bool) {
         self.nodes.retain(|_, region| {
@@ -139,7 +151,10 @@ impl Missed {
     pub(crate) fn lines(&self) -> Vec<String> {
         let named = self.nodes.iter().take(REGIONS_NAMED);
         let mut lines: Vec<_> = named
-            .map(|(region, nodes)| format!("Missed in {region}: {}", nodes.describe()))
+            .map(|(region, nodes)| match region.as_str() {
+                UNKNOWN_REGION => format!("Missed among the listed nodes: {}", nodes.describe()),
+                _ => format!("Missed in {region}: {}", nodes.describe()),
+            })
             .collect();
         if let Some(more @ 1..) = self.nodes.len().checked_sub(REGIONS_NAMED) {
             lines.push(format!("Missed nodes in {}", human::count(more as u64, "more region")));

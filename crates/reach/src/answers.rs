@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antiphon_wire::reach::{Count, Delivery, Nodes, ReachAnswer, RegionReport, Sibling, Tally};
+use antiphon_wire::reach::{
+    Count, Delivery, Nodes, ReachAnswer, RegionReport, Sibling, Tally, Unasked,
+};
 
 use crate::known::Source;
 
@@ -171,6 +173,21 @@ impl Answers {
         excluded.filter(|region| !is_open(region)).cloned().collect()
     }
 
+    /// Returns the known regions to which no gateway sends the request, each with the reason.
+    pub(crate) fn unasked_regions(&self) -> BTreeMap<String, Unasked> {
+        let ranked = self.ranked();
+        let mut reasons: BTreeMap<String, Unasked> = BTreeMap::new();
+        for (region, reason) in ranked.iter().flat_map(|received| &received.answer.unasked) {
+            let known = reasons.entry(region.clone()).or_insert(*reason);
+            *known = (*known).max(*reason);
+        }
+        if reasons.is_empty() {
+            reasons.extend(ranked.iter().flat_map(|it| unasked_by_0_6(&it.answer)));
+        }
+        reasons.retain(|region, _| ranked.iter().all(|it| !it.answer.regions.contains_key(region)));
+        reasons
+    }
+
     /// Returns the names of a federated client that stand for no region at any gateway.
     pub(crate) fn unknown_federations(&self) -> impl Iterator<Item = &String> {
         let mut lists = self.ranked().into_iter().map(|it| &it.answer.unknown_federations);
@@ -270,4 +287,14 @@ impl Answers {
     fn is_current(&self, received: &Received) -> bool {
         self.as_of().is_some_and(|newest| newest <= received.asked + LAG_MAX)
     }
+}
+
+/// Returns the other regions in the answer of a gateway that gives no reasons. The client's own region
+/// hears it without a gateway.
+fn unasked_by_0_6(answer: &ReachAnswer) -> impl Iterator<Item = (String, Unasked)> {
+    let others = answer.other_regions.iter().filter(|name| answer.region.as_ref() != Some(name));
+    others.map(|region| {
+        let is_excluded = answer.excluded_regions.contains(region);
+        (region.clone(), if is_excluded { Unasked::ExportRule } else { Unasked::Unknown })
+    })
 }

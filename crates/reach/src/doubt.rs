@@ -69,6 +69,8 @@ pub(crate) enum Cause {
     ClockAhead(Duration),
     ClockBehind(Duration),
     NoNodeAnswered,
+    /// Its gateways have stopped in order, and no configuration or list expects them back.
+    Stopped,
     DeadSibling(String),
 }
 
@@ -137,6 +139,7 @@ impl Cause {
             Self::ClockAhead(offset) => clock(offset, "ahead of"),
             Self::ClockBehind(offset) => clock(offset, "behind"),
             Self::NoNodeAnswered => NO_NODE_ANSWERED.to_owned(),
+            Self::Stopped => "its gateways have stopped".to_owned(),
             Self::DeadSibling(gateway) => format!(
                 "its gateway {gateway} has died, perhaps with a broker whose nodes have not \
                  reconnected yet; try again in a few minutes"

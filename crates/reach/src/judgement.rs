@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_text::printable::clean_line;
 use antiphon_wire::Cluster;
+use antiphon_wire::reach::Unasked;
 
 use crate::answers::Answers;
 use crate::doubt::{Cause, Doubt, Remedy};
@@ -39,6 +40,8 @@ struct Row {
     role: Role,
     /// False if only an earlier answer names the region, because the gateway has restarted since.
     is_known: bool,
+    /// The reason why no gateway sends the request there, if none does.
+    unasked: Option<Unasked>,
     is_local: bool,
     has_obstacle: bool,
     /// All doubts. The first of each stage decides.
@@ -131,6 +134,7 @@ impl Judgement {
             let note = "a Federation Broker answered: the regions behind it are not checked";
             judgement.other_notes.push(note.to_owned());
         } else {
+            judgement.add_unasked(answers, observed);
             for name in answers.unknown_federations() {
                 let reason = "no gateway has this name in [federation] names";
                 judgement.other_gaps.regions.push(MissingRegion::new(name, reason));
@@ -191,6 +195,17 @@ impl Judgement {
     pub(crate) fn add_silence(&mut self, region: String) {
         let doubts = vec![Doubt::Missing(Cause::NoNodeAnswered)];
         self.rows.entry(region).or_default().doubts.insert(Stage::Recheck, doubts);
+    }
+
+    fn add_unasked(&mut self, answers: &Answers, observed: &Observed) {
+        for (name, reason) in answers.unasked_regions() {
+            let row = self.rows.entry(name).or_default();
+            row.unasked = Some(reason);
+            // Its nodes may still run. Other commands accept that a region leaves the fabric in this way.
+            if reason == Unasked::Stopped && observed.is_strict {
+                row.doubts.insert(Stage::Gateways, vec![Doubt::Missing(Cause::Stopped)]);
+            }
+        }
     }
 
     fn add_known(&mut self, regions: impl IntoIterator<Item = String>) {

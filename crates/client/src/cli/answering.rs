@@ -1,6 +1,7 @@
 //! Pings nodes by their names.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use antiphon_wire::{Collective, Identity};
 
@@ -10,6 +11,9 @@ use crate::cli::session::Session;
 use crate::client::{Client, ExchangeError, Targets};
 use crate::discovery::{Continue, Pong, ping_until_quiet};
 use crate::rpcutil::Rpcutil;
+
+/// Limit on the time beyond the timeout in which [`alive`] listens while answers keep arriving.
+const OVERTIME_MAX: Duration = Duration::from_secs(30);
 
 /// Pings nodes. Returns those that answer, and the others. The answers also show the regions of the
 /// nodes.
@@ -46,7 +50,7 @@ pub(super) async fn alive(
         }
         if awaited.is_empty() { Continue::No } else { Continue::Yes }
     };
-    ping_until_quiet(client, collective, Targets::Nodes(nodes), (timeout, timeout), &mut add)
-        .await?;
+    let patience = (timeout, timeout.saturating_add(OVERTIME_MAX));
+    ping_until_quiet(client, collective, Targets::Nodes(nodes), patience, &mut add).await?;
     Ok(alive)
 }

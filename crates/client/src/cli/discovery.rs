@@ -2,6 +2,7 @@
 
 mod follow;
 mod found;
+mod listed;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -64,6 +65,8 @@ pub(super) struct Way {
     pub(super) source: Option<Source>,
     /// The part of the fleet that a later run of a job still needs.
     pub(super) revisit: Revisit,
+    /// True if the command is the first run of a named job, which names the regions that it does not ask.
+    begins_job: bool,
 }
 
 impl Way {
@@ -142,6 +145,7 @@ impl DiscoveryArgs {
         client: &mut Client,
         wanted: &Wanted,
     ) -> Result<Way, CommandError> {
+        way.begins_job = job.is_named() && !job.has_history();
         if way.broadcasts(wanted) {
             way.revisit = Box::pin(Revisit::of(job, self.purpose(client, wanted), client)).await?;
         }
@@ -249,7 +253,7 @@ impl DiscoveryArgs {
             other => return Err(CommandError::Method { method: other.to_owned() }),
         };
         self.check_options(name, &options)?;
-        Ok(Way { method: name.to_owned(), source, revisit: Revisit::default() })
+        Ok(Way { method: name.to_owned(), source, revisit: Revisit::default(), begins_job: false })
     }
 
     fn external(

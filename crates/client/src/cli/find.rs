@@ -7,7 +7,7 @@ use antiphon_wire::Identity;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 
-use super::discovery::Found;
+use super::discovery::{Found, Way};
 use super::job::OpenJob;
 use super::names::{leave_out, plain_names};
 use super::options::Format;
@@ -19,6 +19,7 @@ use super::{
 };
 use crate::client::Client;
 use crate::console::Console;
+use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::job::{Job, JobSettings};
 use crate::openbolt::{Alias, Groups, Transport};
@@ -88,20 +89,29 @@ impl FindArgs {
         let wanted = self.filter.wanted(AGENT, &profile.config)?;
         let open = job::open_for_search(Some(&JobSettings::of(environment)), console)?;
         let way = self.discovery.way(&profile.config, &profile.sources, &wanted, console)?;
-        if !way.asks_nodes(&wanted) && !self.connect.federations.is_empty() {
-            console.warn("no node is asked, so the list may have nodes outside --federations; use --dm broadcast");
-        }
-        let found = match way.asks_nodes(&wanted) {
-            false => way.look_up(&wanted, console).await,
-            true => {
-                let mut client = connected(profile, &self.connect, console, environment).await?;
-                let session = &mut Session::new(&mut client, console);
-                let found = self.discovery.follow(way, &wanted, session).await;
-                client.close().await;
-                found
+        let found = if way.asks_nodes(&wanted) || environment.strict {
+            let mut client = connected(profile, &self.connect, console, environment).await?;
+            let found = self.search(way, &wanted, &mut Session::new(&mut client, console)).await;
+            client.close().await;
+            found
+        } else {
+            if !self.connect.federations.is_empty() {
+                console.warn("no node is asked, so the list may have nodes outside --federations; use --dm broadcast");
             }
+            way.look_up(&wanted, console).await
         };
         self.print(found?, open, console)
+    }
+
+    async fn search(
+        &self,
+        way: Way,
+        wanted: &Wanted,
+        session: &mut Session<'_>,
+    ) -> Result<Found, CommandError> {
+        let mut found = self.discovery.follow(way, wanted, session).await?;
+        found.miss_silent(self.discovery.purpose(session.client, wanted), session).await?;
+        Ok(found)
     }
 
     /// Returns true if the output is an inventory for OpenBolt.
@@ -171,7 +181,8 @@ impl FindArgs {
     ) -> Result<Verdict, CommandError> {
         let wanted = self.filter.wanted(AGENT, &client.config)?;
         let open = job::open_for_search(client.job_settings.as_ref(), console)?;
-        let found = self.discovery.nodes(&wanted, &mut Session::new(client, console)).await?;
+        let way = self.discovery.way(&client.config, &client.sources, &wanted, console)?;
+        let found = self.search(way, &wanted, &mut Session::new(client, console)).await?;
         public_result(self.print(found, open, console)?)
     }
 

@@ -3,19 +3,20 @@
 mod coverage;
 mod excluded;
 mod fallback;
+mod unasked;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use antiphon_reach::allows;
-use antiphon_wire::reach::Intent;
+use antiphon_wire::reach::{Intent, Unasked};
 use antiphon_wire::{Collective, Filter, Identity};
 
 use crate::cli::session::Session;
 use crate::client::Client;
 use crate::error::one_line;
-use crate::fabric::away_line;
-use crate::job::Coverage;
+use crate::fabric::{Missing, away_line};
+use crate::job::{Coverage, Gap};
 use crate::missed::Missed;
 use crate::reach::{Audience, Finding, Judgement, about_last_request};
 use crate::shortfall::Shortfall;
@@ -54,6 +55,8 @@ pub(super) struct Reach {
     pub(super) coverage: Coverage,
     /// The regions that have got the search, according to the gateways.
     pub(super) reached: BTreeSet<String>,
+    /// The known regions to which the gateways have not sent the search, each with the reason.
+    pub(super) unasked: BTreeMap<String, Unasked>,
     /// True if the search has conditions that only a node can check, so that a missed one may not match.
     pub(super) has_conditions: bool,
     /// True if routes had to count instead of receipts.
@@ -82,6 +85,7 @@ impl Reach {
         reach.shortfall.missed = Missed::of(&judgement);
         reach.coverage = coverage::of(&judgement, &reach.shortfall);
         reach.reached = coverage::reached(&judgement);
+        reach.unasked = judgement.unasked_regions();
         reach.unmatched = judgement.unmatched().clone();
         reach.excluded = Some(judgement.excluded_regions());
         reach.add(judgement, session);
@@ -100,6 +104,22 @@ impl Reach {
         if let Some(listed) = listed {
             let listed: BTreeSet<_> = listed.iter().map(Identity::as_str).collect();
             missed.retain(|name| listed.contains(name));
+        }
+    }
+
+    /// Stops relying on the regions' lists of nodes, because the user has listed all that count.
+    pub(super) fn rely_on_names(&mut self) {
+        self.shortfall.is_unchecked = false;
+        self.shortfall.missed.unlisted_regions.clear();
+        self.shortfall.missed.retain_numbers(|_| false);
+        let missing = self.shortfall.regions();
+        match &mut self.coverage {
+            Coverage::Regions { gaps, .. } => {
+                gaps.values_mut().for_each(|gap| *gap = gap.filter(|gap| *gap == Gap::Unreached));
+            }
+            // Only the lack of lists has kept a strict search from counting.
+            Coverage::Unknown if *missing == Missing::default() => self.coverage = Coverage::Whole,
+            Coverage::Unknown | Coverage::Whole => {}
         }
     }
 

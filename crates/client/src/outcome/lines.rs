@@ -8,6 +8,8 @@ use antiphon_wire::Identity;
 use super::steps::{hold_of, steps};
 use super::{Ending, JobRun, JobUse, Offer};
 use crate::job::{Job, State, date};
+use crate::missed::UNKNOWN_REGION;
+use crate::shortfall::Shortfall;
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a line.
@@ -58,18 +60,39 @@ fn gaps(ending: &Ending<'_>) -> Vec<String> {
     if !shortfall.is_strict {
         return lines;
     }
-    if !shortfall.missed.nodes.is_empty() {
-        lines.push(
-            "  Check these nodes. If they are gone for good, ask an operator to dismiss them with \
-             antiphon region forget REGION --nodes"
-                .to_owned(),
-        );
-    }
+    lines.extend(advice_on_nodes(shortfall));
     lines.extend(shortfall.lack_of_lists(|_| true).map(|cause| {
         format!(
             "warning: {cause}, so missed nodes may go unnoticed; name the nodes with --nodes, or omit --strict"
         )
     }));
+    lines
+}
+
+/// Returns the steps for the nodes that a strict command has missed. It fills in no name of a node,
+/// because only the user knows which are retired, and which have crashed.
+fn advice_on_nodes(shortfall: &Shortfall) -> Vec<String> {
+    if shortfall.missed.nodes.is_empty() {
+        return Vec::new();
+    }
+    let mut lines = vec![
+        "  Check these nodes. To go on without one, list it in a file for --except FILE".to_owned(),
+    ];
+    let regions = shortfall.missed.nodes.keys().filter(|region| *region != UNKNOWN_REGION);
+    let region = match regions.collect::<Vec<_>>().as_slice() {
+        [] => return lines,
+        [only] => quoted(only),
+        [_, _, ..] => "REGION".to_owned(),
+    };
+    if !shortfall.is_for_all {
+        lines.push(
+            "  They may not match. With --dm puppetdb, only the nodes count that PuppetDB selects"
+                .to_owned(),
+        );
+    }
+    lines.push(format!(
+        "  If one is gone for good, an operator dismisses it with antiphon region forget {region} --node NAME"
+    ));
     lines
 }
 

@@ -4,6 +4,7 @@ mod amending;
 mod brakes;
 mod holds;
 mod identity;
+mod listed;
 mod missed;
 mod named;
 mod regions;
@@ -11,6 +12,7 @@ mod returning;
 mod slips;
 mod slow;
 mod spared;
+mod unasked;
 
 use std::fs::{self, File};
 use std::sync::{Arc, Mutex};
@@ -20,7 +22,7 @@ use antiphon_broker::MemoryBroker;
 use antiphon_client::config::Profile;
 use antiphon_client::{Client, Environment, one_line};
 use antiphon_reach::Absence;
-use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind, RegionReport};
+use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind, RegionReport, Unasked};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::time::timeout;
@@ -52,6 +54,8 @@ enum Us {
     Away,
     /// The gateway no longer expects the region.
     Removed,
+    /// The gateway sends no request there.
+    Unasked(Unasked),
 }
 
 /// The test's control of that state.
@@ -132,6 +136,11 @@ impl Site {
             let kind = match *state.lock().unwrap() {
                 Us::Disconnected(count) => return us.disconnected = count,
                 Us::Removed => return drop(answer.regions.remove("us")),
+                Us::Unasked(reason) => {
+                    answer.regions.remove("us");
+                    answer.other_regions.push("us".to_owned());
+                    return answer.unasked.extend([("us".to_owned(), reason)]);
+                }
                 Us::Lost => ObstacleKind::Blocked,
                 Us::Away => ObstacleKind::Away,
             };

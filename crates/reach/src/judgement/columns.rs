@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_text::printable::clean_line;
 use antiphon_wire::Cluster;
+use antiphon_wire::reach::Unasked;
 
 use super::{Judgement, Role, Row, Stage};
 use crate::doubt::{Doubt, Remedy};
@@ -64,6 +65,11 @@ impl Judgement {
     /// Returns the regions from which an export rule of the client's region keeps the command.
     pub fn excluded_regions(&self) -> BTreeSet<String> {
         self.regions(|row| row.role == Role::Excluded)
+    }
+
+    /// Returns the known regions to which no gateway sends the request, each with the reason.
+    pub fn unasked_regions(&self) -> BTreeMap<String, Unasked> {
+        self.rows.iter().filter_map(|(name, row)| Some((name.clone(), row.unasked?))).collect()
     }
 
     /// Returns the known nodes that a search has missed, for each addressed region that has some. They

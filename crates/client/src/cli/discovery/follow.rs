@@ -3,6 +3,7 @@
 use antiphon_wire::{Filter, Identity};
 use tokio::time::Instant;
 
+use super::listed::RollCall;
 use super::{DiscoveryArgs, Found, Way};
 use crate::cli::CommandError;
 use crate::cli::job::Revisit;
@@ -23,6 +24,7 @@ impl DiscoveryArgs {
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
         let purpose = self.purpose(session.client, wanted);
+        let begins_job = way.begins_job;
         let mut found;
         match std::mem::take(&mut way.revisit) {
             Revisit::Fleet { returned } => {
@@ -34,6 +36,9 @@ impl DiscoveryArgs {
                 found.method = way.method;
                 found.reach.add_finding(obstacles, purpose, session).await;
             }
+        }
+        if begins_job {
+            found.reach.note_unasked(&wanted.collective, session);
         }
         found.reach.leave_out_excluded(&mut found.nodes, purpose, session).await?;
         // After an interrupt during discovery, the nodes must not be asked.
@@ -57,6 +62,11 @@ impl DiscoveryArgs {
         }
         let mut named = way.named(wanted, session.console).await?;
         let is_broadcast = way.broadcasts(wanted);
+        let purpose = self.purpose(session.client, wanted);
+        let roll_call = match named.as_ref().filter(|_| is_broadcast) {
+            Some(named) => RollCall::begin(&named.nodes, purpose, session.client).await?,
+            None => None,
+        };
         let mut reach = Reach::default();
         if way.asks_nodes(wanted) {
             let answered;
@@ -75,12 +85,18 @@ impl DiscoveryArgs {
             }
         }
         let discovered = named.unwrap_or_default();
+        if roll_call.is_some() {
+            reach.rely_on_names();
+        }
         if !discovered.missing.is_empty() {
             reach.coverage = Coverage::Unknown;
         }
         let copies = way.source.is_none().then(|| discovered.copies.clone());
         let is_listed = way.source.is_some() && !is_broadcast;
-        let found = way.found(discovered, reach, start, session.console);
+        let mut found = way.found(discovered, reach, start, session.console);
+        if let Some(roll_call) = roll_call {
+            roll_call.end(&mut found, filter, purpose, session.client).await?;
+        }
         if copies.as_ref().is_some_and(|copies| !copies.is_empty()) {
             session
                 .console

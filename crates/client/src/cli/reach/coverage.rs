@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_wire::reach::Unasked;
+
 use crate::fabric::Missing;
 use crate::job::{Coverage, Gap};
 use crate::reach::Judgement;
@@ -30,6 +32,10 @@ pub(super) fn of(judgement: &Judgement, shortfall: &Shortfall) -> Coverage {
         }
     }
     gaps.extend(lost.iter().chain(away).map(|lost| (lost.region.clone(), Some(Gap::Unreached))));
+    // Only a strict search counts these as missing, but any job may be continued under a name.
+    let stopped =
+        judgement.unasked_regions().into_iter().filter(|(_, why)| *why == Unasked::Stopped);
+    gaps.extend(stopped.map(|(region, _)| (region, Some(Gap::Unreached))));
     Coverage::Regions { gaps, local: judgement.local_regions(), is_guess }
 }
 

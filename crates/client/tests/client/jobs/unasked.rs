@@ -1,0 +1,48 @@
+//! Known regions to which the gateways send no request.
+
+use antiphon_wire::reach::Unasked;
+
+use super::{JOB, Site, Us, assert_ends};
+
+#[tokio::test(start_paused = true)]
+async fn first_run_names_the_regions_that_it_does_not_ask() {
+    for (reason, text) in [
+        (Unasked::NotExported, "collective mcollective is not exported there"),
+        (Unasked::NotExportedHere, "your region does not export collective mcollective"),
+        (Unasked::ExportRule, "an export rule"),
+        (Unasked::NotFederated, "not named by --federations"),
+    ] {
+        let (site, us) = Site::listed(&["a"]).await;
+        us.set(Us::Unasked(reason));
+        site.lists.set(&["down"], antiphon_reach::Absence::Disconnected);
+        let line = format!("{JOB} --job x");
+
+        assert_ends(&site.run(&line, &[]).await, 1, &format!("the job does not ask us: {text}"));
+
+        site.connect(&["down"]).await;
+        for later in [line.as_str(), JOB, "find --strict"] {
+            let ended = site.run(later, &[]).await;
+            assert!(ended.code() == 0 && !ended.err.contains("does not ask"), "{ended:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopped_region_keeps_a_job_open_and_fails_only_strict_commands() {
+    const WARNING: &str = "region us was not reached: its gateways have stopped";
+    let (site, us) = Site::listed(&["a"]).await;
+    us.set(Us::Unasked(Unasked::Stopped));
+    let line = format!("{JOB} --job x");
+
+    let plain = site.run("find", &[]).await;
+    assert_eq!((plain.code(), &*plain.err), (0, ""));
+    for strict in ["find --strict", "find --strict -C web", "ping --strict", &line, &line] {
+        assert_ends(&site.run(strict, &[]).await, 2, WARNING);
+    }
+    assert_ends(&site.run("find --strict --allow-missing-regions us", &[]).await, 1, WARNING);
+
+    us.set(Us::Disconnected(0));
+    site.connect(&["b.far.us"]).await;
+    assert_ends(&site.run(&line, &[]).await, 0, "was finished");
+    assert_eq!(site.acted(), ["a", "b.far.us"]);
+}
