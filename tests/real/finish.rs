@@ -1,5 +1,6 @@
 //! A user who is not root follows the printed advice, and every node runs a job exactly once.
 
+mod changing;
 mod cron;
 mod missed;
 mod named;
@@ -30,10 +31,15 @@ struct Fleet {
 impl Fleet {
     /// Starts three nodes in each region, and waits until the gateways know them.
     async fn up(regions: usize) -> Self {
+        Self::with_size(regions, 3).await
+    }
+
+    /// Starts such a fleet with another number of nodes in each region.
+    async fn with_size(regions: usize, nodes_each: usize) -> Self {
         let mut fabric = Fabric::up(|options| {
             options.regions = regions;
             options.gateways = 1;
-            options.nodes = 3;
+            options.nodes = nodes_each;
             options.relayed = Relayed::Links;
         })
         .await;
@@ -47,7 +53,7 @@ impl Fleet {
             }
         }
         let fleet = Self { nodes, user: User::unprivileged(&fabric), fabric };
-        fleet.until_found(3 * regions, "").await;
+        fleet.until_found(nodes_each * regions, "").await;
         let lab = fleet.fabric.lab.dir().display().to_string();
         let are_known = async || {
             let listed = String::from_utf8(run(&["nodes", "--lab", &lab]).await.stdout).unwrap();

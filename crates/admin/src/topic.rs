@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::table::{Audience, Question};
 use crate::{
-    Answer, ReloadOutcome, ReloadQuery, Reply, Report, Right,
+    Answer, ForgetQuery, ForgottenNodes, ReloadOutcome, ReloadQuery, Reply, Report, Right,
     audit::{AuditPage, AuditQuery},
     nodes::{NodesQuery, NodesView},
     orders::{EffectsQuery, EffectsView},
@@ -116,28 +116,6 @@ pub struct TraceQuery {
     pub to: RegionId,
     /// The timeout. The gateway has a limit of its own.
     pub timeout: Duration,
-}
-
-/// A request to stop expecting a region.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ForgetQuery {
-    /// The region.
-    pub region: RegionId,
-    /// True if the gateway is in that region, and only stops expecting its absent nodes.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub only_nodes: bool,
-    /// True if the reply may be [`ForgottenNodes`]. Commands and gateways of 0.5.0 know only an empty one.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub wants_effect: bool,
-    /// The operator, for the audit log.
-    pub by: String,
-}
-
-/// The effect of a request to stop expecting absent nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ForgottenNodes {
-    /// The number of nodes that were still expected; `None` if the gateway has no list of nodes.
-    pub dismissed: Option<u64>,
 }
 
 /// A request to stop expecting a gateway.

@@ -14,6 +14,7 @@ pub mod copy;
 mod document;
 mod file;
 pub(crate) mod folder;
+mod known_for;
 mod links;
 mod may_lose;
 mod plan;

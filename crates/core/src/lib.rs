@@ -80,7 +80,7 @@ pub use model::node_event::{
     NodeEventsConfig, Registered, WantedEvents,
 };
 pub use model::node_query::{NODE_NAME_BYTES_MAX, NodeQuery, QUERIED_NODES_MAX, QueriedNode};
-pub use model::node_summary::{CollectiveSummary, KNOWN_FOR, NodeSummary};
+pub use model::node_summary::{CollectiveSummary, KNOWN_FOR_DEFAULT, KNOWN_FOR_MAX, NodeSummary};
 pub use model::now::Now;
 pub use model::order::signature::{CertificateSpan, SignatureState, SignatureWork};
 pub use model::order::{

@@ -40,7 +40,7 @@ use antiphon_core::{AuditSettings, Endpoint, GatewayId, Incarnation, RegionId, p
 use antiphon_identity::{UriRules, vault::VaultConfig};
 
 pub(crate) use certificates::UsedCertificate;
-pub use core_keys::percent;
+pub use core_keys::{known_for, percent};
 pub use policy::{ReadPolicy, check_policy, policy, policy_for, policy_text, require_policy};
 pub use reloadable::changes;
 pub use selectors::{CallerIds, complete_caller, unmatched_caller};

@@ -89,7 +89,8 @@ impl Nodes {
 
     /// Creates the list of a gateway without monitors, which stays empty.
     pub(crate) fn unused(clock: Clock, config: &Config) -> Self {
-        let list = NodeList::new(config.gateway.clone(), config.hints.poll, clock.now());
+        let mut list = NodeList::new(config.gateway.clone(), config.hints.poll, clock.now());
+        list.set_known_for(config.known_for());
         Self {
             clock,
             list: Mutex::new(list),

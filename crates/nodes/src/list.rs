@@ -1,6 +1,7 @@
 //! The list in memory, the events of nodes, and the dates in the list.
 
 mod copies;
+mod dismissal;
 mod known;
 mod pages;
 mod reading;
@@ -12,10 +13,10 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::{GatewayId, Now};
+use antiphon_core::{GatewayId, KNOWN_FOR_DEFAULT, Now};
 
 use self::copies::Source;
-pub use self::reading::FoundNode;
+pub use self::{dismissal::DismissError, reading::FoundNode};
 use crate::{
     NodeCounts, NoticeKind,
     calendar::Calendar,
@@ -37,6 +38,8 @@ pub struct NodeList {
     started: Now,
     /// The longest pause between two readings.
     poll: Duration,
+    /// See [`antiphon_core::Config::known_for`].
+    known_for: Duration,
     /// The entries, by name. They are boxed, because half of the places in a map may be empty.
     nodes: BTreeMap<Box<str>, Box<Node>>,
     profiles: BTreeSet<Arc<Profile>>,
@@ -77,6 +80,7 @@ impl NodeList {
             gateway,
             started: now,
             poll,
+            known_for: KNOWN_FOR_DEFAULT,
             nodes: BTreeMap::new(),
             profiles: BTreeSet::new(),
             calendar: Calendar::new(now),
@@ -103,6 +107,13 @@ impl NodeList {
     pub fn reconfigure(&mut self, poll: Duration, now: Now) {
         self.poll = poll;
         self.schedule.want(now.mono);
+    }
+
+    /// Sets the time for which an absent node is known. It also applies to nodes that have already left.
+    pub fn set_known_for(&mut self, known_for: Duration) {
+        if std::mem::replace(&mut self.known_for, known_for) != known_for {
+            self.revision += 1;
+        }
     }
 
     /// Notes the shutdown event of a node, which counts as stopped until that is disproved.

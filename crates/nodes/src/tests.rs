@@ -1,3 +1,4 @@
+mod known;
 mod siblings;
 
 use std::{collections::BTreeSet, time::Duration};

@@ -26,6 +26,10 @@ pub struct NodesQuery {
     /// The same as `absent_since_secs`, as a time before now. It takes precedence, because it does
     /// not depend on the clock of the asking side. Gateways of 0.1.0 ignore it.
     pub absent_within_secs: Option<u64>,
+    /// True if nodes that the region still knows are included, even if they left before that time.
+    /// Gateways of 0.6.0 ignore it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub with_known: bool,
     /// Only the nodes with these names, unless it is empty. Gateways of 0.1.0 ignore it.
     pub names: BTreeSet<String>,
     /// Number of nodes in the answer. The gateway has a limit of its own.

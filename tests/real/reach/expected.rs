@@ -74,6 +74,22 @@ async fn region_of_a_seed_is_missing_after_an_orderly_stop() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn region_of_a_lab_is_missing_after_an_orderly_stop() {
+    let mut fabric = Fabric::up(|options| {
+        options.regions = 2;
+        options.gateways = 1;
+        options.names_regions = true;
+    })
+    .await;
+    let user = User::of(&fabric);
+    user.until_good().await;
+
+    stop(&mut fabric, "us-1").await;
+
+    until(&user, "ping", 2, "its gateways have stopped").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn region_that_suddenly_loses_its_nodes_is_missing_until_they_are_forgotten() {
     const FORGET: &str = "region forget us --nodes";
     const WARNING: &str = "many of its 5 nodes";
@@ -93,7 +109,7 @@ async fn region_that_suddenly_loses_its_nodes_is_missing_until_they_are_forgotte
     }
     until(&user, "ping", 2, WARNING).await;
     let (code, status) = at(&fabric, "eu-1", "status").await;
-    assert!(code == Some(2) && status.contains(FORGET), "{status}");
+    assert!(code == Some(2) && status.contains("region forget us --node NAME"), "{status}");
     assert_eq!(at(&fabric, "eu-1", FORGET).await.0, Some(64));
     assert_eq!(at(&fabric, "us-2", FORGET).await.0, Some(0));
     until(&user, "ping", 0, "").await;

@@ -29,6 +29,9 @@ pub struct Settings {
     /// The share of its nodes that the region may suddenly lose, if it declares one. Since 0.6.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub may_lose_percent: Option<u8>,
+    /// The time for which the region knows an absent node, if it declares one. Since 0.7.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub known_for: Option<Duration>,
     /// True if the broker connection uses TLS.
     pub broker_tls: bool,
     /// The configured subject on which nodes send replies.
@@ -141,6 +144,7 @@ impl From<Config> for Settings {
             federation: config.federation,
             seeds: config.seeds.iter().map(ToString::to_string).collect(),
             may_lose_percent: config.may_lose_percent,
+            known_for: config.declared_known_for,
             peers: config.peers,
             reach: config.reach,
             costs: config.costs,

@@ -103,6 +103,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon region reinstate ap 4fd2a1c0", "undoes a revocation"),
     ("antiphon region remove ap", ""),
     ("antiphon region remove ap --save change.regions", "for a second signature"),
+    ("antiphon region forget us --node n1.example.net", "a retired machine"),
     ("antiphon region forget shop-17", "a site that has closed"),
     ("antiphon region sign change.regions", "as the second operator"),
     ("antiphon region apply change.regions", "waits for all gateways"),

@@ -195,6 +195,15 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::hint("set the same [nodes] may_lose at all gateways of the region"),
         test: Test::Running(loss_shares),
     },
+    Check {
+        code: "BROK-044",
+        title: "Gateways of one region know absent nodes equally long",
+        meaning: "The gateways of a region have different values for [nodes] known_for, so whether \
+                  a command misses an absent node depends on the gateways that run. This is only \
+                  advice, and changes no exit code.",
+        next: Advice::hint("set the same [nodes] known_for at all gateways of the region"),
+        test: Test::Running(known_times),
+    },
 ];
 
 fn dead_connections(evidence: &Evidence) -> Outcome {
@@ -233,6 +242,25 @@ fn loss_shares(evidence: &Evidence) -> Outcome {
             }));
             let text = format!("the share of nodes that region {region} may lose is {values}");
             let cure = evidence.cure_in(region.as_str(), Cure::MayLose);
+            findings.push(Finding::advice(text).next_if_known(cure));
+        }
+    }
+    Outcome::of(findings, evidence.gateways_asked())
+}
+
+fn known_times(evidence: &Evidence) -> Outcome {
+    let mut findings = Vec::new();
+    for (region, reports) in evidence.by_region() {
+        let mut values = BTreeMap::new();
+        for report in reports {
+            let time = report.daemon.settings.known_for.unwrap_or(antiphon_core::KNOWN_FOR_DEFAULT);
+            values.entry(time).or_insert(&report.core.gateway);
+        }
+        if values.len() > 1 {
+            let describe = |(time, gateway)| format!("{} at {gateway}", human::span(time));
+            let values = human::list(values.into_iter().map(describe));
+            let text = format!("region {region} knows absent nodes for {values}");
+            let cure = evidence.cure_in(region.as_str(), Cure::KnownFor);
             findings.push(Finding::advice(text).next_if_known(cure));
         }
     }

@@ -40,7 +40,7 @@ pub enum Command {
     Reinstate(revoke::ReinstateArgs),
     /// Shut out a whole region, even if it keeps running
     Remove(change::RemoveArgs),
-    /// Stop expecting a region that is off for good, and is in no list
+    /// Stop expecting nodes that are gone for good, or such a region that is in no list
     Forget(forget::Args),
     /// Add your signature to the changes in a file
     Sign(sign::Args),

@@ -61,8 +61,12 @@ pub struct Args {
     /// switches that off [default with --install: as the running siblings; in a new region, 25%]
     #[arg(long, value_name = "SHARE", value_parser = percent, help_heading = LATER, hide_short_help = true)]
     pub(crate) may_lose: Option<u8>,
+    /// The time for which jobs and --strict miss an absent node, at most 30d [default with --install:
+    /// as the running siblings; in a new region, 1d]
+    #[arg(long, value_name = "TIME", value_parser = super::known_for::parse, help_heading = LATER, hide_short_help = true)]
+    pub(crate) known_for: Option<Duration>,
     /// Replace an existing file. With --install: forget earlier options and edits, except for policy,
-    /// audit log, transit and --may-lose
+    /// audit log, transit, --may-lose and --known-for
     #[arg(long, help_heading = LATER, hide_short_help = true)]
     pub(crate) force: bool,
     /// The gateway's certificate (PEM). If it contains a URI antiphon://FABRIC/REGION/GATEWAY,

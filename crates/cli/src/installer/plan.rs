@@ -23,7 +23,7 @@ use super::{
     copy::Sources,
     document::{self, set, set_in},
     folder::{self, FileCopy, Folder},
-    may_lose,
+    known_for, may_lose,
     read::{KEPT, Machine, Values, peering::Peering},
     rename::Rename,
     show_problems, stop,
@@ -53,6 +53,8 @@ pub(crate) struct Plan<'a> {
     pub(crate) orders_transit: bool,
     /// True if an option decides on the share of nodes that the region may lose.
     pub(crate) orders_may_lose: bool,
+    /// True if an option sets the time for which absent nodes are known.
+    pub(crate) orders_known_for: bool,
     /// The values of an installation with `--peer`.
     pub(crate) peering: Option<Box<Peering>>,
     pub(crate) warnings: Vec<String>,
@@ -89,6 +91,7 @@ impl<'a> Plan<'a> {
             siblings: Vec::new(),
             orders_transit: args.transit().is_some(),
             orders_may_lose: args.may_lose.is_some(),
+            orders_known_for: args.known_for.is_some(),
             peering: None,
             warnings: Vec::new(),
         };
@@ -109,6 +112,9 @@ impl<'a> Plan<'a> {
         }
         if let Some(percent) = plan.may_lose(args) {
             may_lose::set(&mut plan.document, Some(percent));
+        }
+        if let Some(time) = args.known_for {
+            known_for::set(&mut plan.document, time);
         }
         if run != Run::First {
             plan.compare_regions()?;

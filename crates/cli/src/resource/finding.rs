@@ -264,8 +264,8 @@ fn describe_node_loss(view: &antiphon_core::RegionView, loss: antiphon_core::Nod
         "its gateways cannot read shutdown events, so the nodes may have stopped in order"
     };
     format!(
-        "region {region} has suddenly lost many of its {} nodes: {cause}. If that is intended, run \
-         in {region}: antiphon region forget {region} --nodes",
+        "region {region} has suddenly lost many of its {} nodes: {cause}. For those that are gone for \
+         good, run in {region}: antiphon region forget {region} --node NAME, or --nodes for all",
         loss.nodes
     )
 }

@@ -52,6 +52,9 @@ pub(crate) fn rows_with(report: &Report, detail: Detail) -> Table {
         ("waiting", waiting(core, detail).into()),
     ];
     pairs.extend(absence::lines(core).into_iter().map(|line| ("absent", line.into())));
+    pairs.extend(daemon.settings.known_for.map(|time| {
+        ("nodes", format!("known for {} after they have left", human::span(time)).into())
+    }));
     pairs.extend(daemon.regions.as_ref().map(|list| ("list", list_line(list).into())));
     pairs.extend(observe::summary(report).map(|summary| ("observed", summary.into())));
     pairs.extend(buckets::of(report).map(|bucket| ("bucket", bucket.line().into())));

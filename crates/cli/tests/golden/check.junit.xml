@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="158" failures="4" errors="0" skipped="130">
+<testsuites name="antiphon check" tests="159" failures="4" errors="0" skipped="131">
   <testsuite name="identity" tests="26" failures="0" errors="0" skipped="26">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
@@ -73,7 +73,7 @@
     <testcase classname="antiphon.check.routing" name="ROUTE-006 Queues are far from their limit"><skipped message="not checked at us-2, which did not answer (the rest: 0 B wait)"/></testcase>
     <testcase classname="antiphon.check.routing" name="ROUTE-007 At least two regions export every collective"><system-out>1 collective</system-out></testcase>
   </testsuite>
-  <testsuite name="broker" tests="29" failures="0" errors="0" skipped="17">
+  <testsuite name="broker" tests="30" failures="0" errors="0" skipped="18">
     <testcase classname="antiphon.check.broker" name="BROK-001 Every gateway is connected to its broker"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-002 No broker connection was lost in the last ten minutes"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-003 All brokers take payloads of the same size"><skipped message="not checked at us-2, which did not answer (the rest: 1 MiB)"/></testcase>
@@ -89,6 +89,7 @@
     <testcase classname="antiphon.check.broker" name="BROK-041 The servers of each broker have their routes"><skipped message="not checked at us-2, which did not answer (the rest: no split is known)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-042 No data centre has suddenly lost its nodes"><skipped message="not checked at us-2, which did not answer (the rest: no loss is known)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-043 Gateways of one region agree on the nodes that it may lose"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
+    <testcase classname="antiphon.check.broker" name="BROK-044 Gateways of one region know absent nodes equally long"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-011 Monitoring ports of brokers answer"><system-out>3 servers</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-012 max_pending is 64 MB or more"><system-out>64 MiB</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-013 ping_interval is 30 s or less, where it can be set"><system-out>warning: ping_interval is 2m at server nats-ap of region ap, so a gateway that hangs is noticed late&#10;  -&gt; set ping_interval: &quot;5s&quot; in nats-server's configuration&#10;docs/checks.md#brok-013</system-out></testcase>

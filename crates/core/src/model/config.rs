@@ -15,6 +15,7 @@ use crate::model::{
     frame::OriginKey,
     id::{Endpoint, GatewayId, Incarnation, RegionId},
     node_event::NodeEventsConfig,
+    node_summary::KNOWN_FOR_DEFAULT,
     policy::Rate,
     regions::{ListSettings, SignedEntry},
     release::Release,
@@ -78,6 +79,9 @@ pub struct Config {
     /// The share of its nodes that our region may suddenly lose, if it declares one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub may_lose_percent: Option<u8>,
+    /// The value of [`Self::known_for`], if our region declares one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub declared_known_for: Option<Duration>,
     /// True if our region is a site, whatever its seeds report.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_site: bool,
@@ -169,6 +173,7 @@ impl Config {
             spokes: Spokes::default(),
             away: None,
             may_lose_percent: None,
+            declared_known_for: None,
             is_site: false,
             named_regions: BTreeSet::new(),
             is_only_region: false,
@@ -188,6 +193,13 @@ impl Config {
             limits: Limits::default(),
             periods: Periods::default(),
         }
+    }
+
+    /// Returns the time for which a node of our region is known after it was last connected, or has last
+    /// replied.
+    #[must_use]
+    pub fn known_for(&self) -> Duration {
+        self.declared_known_for.unwrap_or(KNOWN_FOR_DEFAULT)
     }
 
     /// Makes this gateway advertise the version of a release. This is for tests and simulations.

@@ -8,10 +8,13 @@ use antiphon_wire::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The time for which a node is known after it was last connected, or has last replied.
-pub const KNOWN_FOR: Duration = Duration::from_secs(86_400);
+/// The default of [`crate::Config::known_for`].
+pub const KNOWN_FOR_DEFAULT: Duration = Duration::from_secs(86_400);
+/// Limit on [`crate::Config::known_for`]. The list remembers no node for longer.
+pub const KNOWN_FOR_MAX: Duration = Duration::from_secs(30 * 86_400);
 
-/// The *known* nodes of our region: those that were connected within a day, and are not dismissed.
+/// The *known* nodes of our region: those that were connected within [`crate::Config::known_for`], and are
+/// not dismissed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NodeSummary {

@@ -34,6 +34,12 @@ impl Release {
         !is_before_0_4(version)
     }
 
+    /// Returns true if a gateway with this version can dismiss single nodes.
+    #[must_use]
+    pub fn forgets_named_nodes(version: &str) -> bool {
+        !Self::is_refused(version) && !version.starts_with("0.6.")
+    }
+
     /// Returns the version that a gateway of this release advertises.
     #[must_use]
     pub const fn version(self) -> &'static str {

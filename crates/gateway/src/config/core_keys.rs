@@ -1,10 +1,14 @@
 //! The keys that reach the state machine. Their defaults are those of [`Core::new`].
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_config::Table;
 use antiphon_core::{
-    Config as Core, Limits, RegionId, SPOKE_PATTERNS_MAX, Spokes, WantedEvents, policy::Pattern,
+    Config as Core, KNOWN_FOR_MAX, Limits, RegionId, SPOKE_PATTERNS_MAX, Spokes, WantedEvents,
+    policy::Pattern,
 };
 use antiphon_wire::{Cluster, Collective};
 use serde::Deserialize;
@@ -65,6 +69,8 @@ pub(super) fn read(root: &Table<'_>, teams: Teams, core: &mut Core) {
     }
     core.may_lose_percent =
         root.section("nodes").text("may_lose").try_map(|text: String| percent(&text)).optional();
+    core.declared_known_for =
+        root.section("nodes").duration("known_for").try_map(known_for).optional();
     link(&root.section("link"), core);
     core.spokes = spokes(&root.section("spokes")).around(&core.region);
     core.away = root.section("spokes").duration("away").optional();
@@ -130,6 +136,14 @@ pub fn percent(text: &str) -> Result<u8, String> {
     number.filter(|percent| *percent <= 100).ok_or_else(|| {
         format!("expected a whole percentage from \"0%\" to \"100%\", found {text:?}")
     })
+}
+
+/// Accepts a time for which absent nodes are known.
+pub fn known_for(time: Duration) -> Result<Duration, String> {
+    if (Duration::from_secs(1)..=KNOWN_FOR_MAX).contains(&time) {
+        return Ok(time);
+    }
+    Err("must be from a second to 30 days, after which the list forgets a node".to_owned())
 }
 
 fn hints(table: &Table<'_>, core: &mut Core) {

@@ -50,6 +50,7 @@ const RELOADABLE: &[&str] = &[
     "link.timeout",
     "link.tls",
     "log.filter",
+    "nodes.known_for",
     "nodes.may_lose",
     "policy",
     "services.remote",

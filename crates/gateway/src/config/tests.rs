@@ -230,6 +230,17 @@ fn optional_settings_are_read() {
 }
 
 #[test]
+fn time_for_which_nodes_are_known_is_at_most_that_of_the_list() {
+    let authority = authority();
+    let text = |time: &str| format!("{SMALLEST}[nodes]\nknown_for = \"{time}\"\n");
+    assert_eq!(check_text(&authority, SMALLEST).unwrap().known_for().as_secs(), 86_400);
+    assert_eq!(check_text(&authority, &text("30d")).unwrap().known_for().as_secs(), 30 * 86_400);
+    for time in ["31d", "0s", "5ms"] {
+        assert_problem(&problems(&authority, &text(time)), "nodes.known_for: must be");
+    }
+}
+
+#[test]
 fn share_of_nodes_that_may_be_lost_is_a_percentage() {
     let authority = authority();
     let text = |share: &str| format!("{SMALLEST}[nodes]\nmay_lose = \"{share}\"\n");

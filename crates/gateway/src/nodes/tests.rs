@@ -44,7 +44,7 @@ async fn the_list_survives_a_restart() {
     let nodes = open(folder.path(), 0);
     found(&nodes, &["a", "crashed", "dismissed", "stopped"]);
     found(&nodes, &["a", "crashed", "stopped"]);
-    nodes.change(NodeList::dismiss);
+    nodes.change(NodeList::dismiss_absent);
     nodes.change(|list, now| list.on_shutdown("stopped", now));
     nodes.save().await;
 

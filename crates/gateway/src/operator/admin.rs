@@ -10,8 +10,8 @@ mod sudo;
 use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
 
 use antiphon_admin::{
-    Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier::Earlier, orders::OrderWithTerms,
-    regions::ListFile,
+    ForgetScope, Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier::Earlier,
+    orders::OrderWithTerms, regions::ListFile,
 };
 use antiphon_core::{
     AskFailure, DrainEnd, DrainStart, FOREVER, OrderError, OrderGiven, OrderTerms, RequestsQuery,
@@ -327,8 +327,14 @@ impl Admin for Service {
             let query: ReloadQuery = read(&body)?;
             body = to_json(&ReloadQuery { by: operator.claiming(&query.by), ..query })?;
         } else if topic == Some(Topic::Forget) {
-            let antiphon_admin::ForgetQuery { region, only_nodes, by, .. } = read(&body)?;
-            let part = if only_nodes { "lost nodes of " } else { "" };
+            let antiphon_admin::ForgetQuery { region, scope, by, .. } = read(&body)?;
+            let part = match scope {
+                ForgetScope::Region => String::new(),
+                ForgetScope::AbsentNodes => "lost nodes of ".to_owned(),
+                ForgetScope::Nodes(names) => {
+                    format!("nodes {} of ", Vec::from_iter(names).join(", "))
+                }
+            };
             self.audit.note(
                 &operator.claiming(&by),
                 "forget",

@@ -2,6 +2,7 @@
 //! that other gateways ask this one.
 
 mod folders;
+mod forget;
 mod packing;
 mod shares;
 
@@ -12,9 +13,8 @@ use std::{
 };
 
 use antiphon_admin::{
-    Answer, AnyQuestion, EXPLANATION_SCHEMA, ForgetGatewayQuery, ForgottenNodes,
-    NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA, ReloadQuery, Report, Topic, TraceQuery,
-    UNKNOWN_TOPIC,
+    Answer, AnyQuestion, EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA,
+    ReloadQuery, Report, Topic, TraceQuery, UNKNOWN_TOPIC,
     audit::AuditQuery,
     earlier::Earlier,
     nodes::NodesQuery,
@@ -218,27 +218,10 @@ impl Shell {
             AnyQuestion::Effects(query) => {
                 ready(&query, self.answer_with(EFFECTS_SCHEMA, self.order_effects(&query)))
             }
-            AnyQuestion::Forget(_) if asker != Asker::OwnRegion => {
-                return Err("only a gateway of its region may request this".to_owned());
-            }
-            AnyQuestion::Forget(query) if query.only_nodes => {
-                if query.region != self.config.region {
-                    return Err("only the gateways of that region can forget its nodes".to_owned());
-                }
-                let dismissed = self.nodes.change(antiphon_nodes::NodeList::dismiss);
-                tracing::info!(dismissed, "absent nodes forgotten");
-                event = Some(Event::ForgetNodes);
-                self.expected.due = Duration::ZERO;
-                let has_list = dismissed > 0 || self.nodes.counts().is_some();
-                let effect = ForgottenNodes { dismissed: has_list.then_some(dismissed) };
-                ready(&query, query.wants_effect.then_some(effect))
-            }
             AnyQuestion::Forget(query) => {
-                self.core.may_forget(&query.region)?;
-                tracing::info!(region = %query.region, "region forgotten");
-                event = Some(Event::Forget { region: query.region.clone() });
-                self.expected.due = Duration::ZERO;
-                ready(&query, None)
+                let forgotten = self.forget(&asker, &query)?;
+                event = forgotten.event;
+                ready(&query, forgotten.nodes.filter(|_| query.wants_effect))
             }
             AnyQuestion::ForgetGateway(query) => {
                 event = Some(self.forget_gateway(&asker, &query)?);
@@ -249,22 +232,6 @@ impl Shell {
         let work = if let Some(earlier) = earlier { for_earlier(earlier, work) } else { work };
         self.answers.pack(Unpacked { asked: asked.clone(), asker, work, slot })?;
         Ok(event)
-    }
-
-    /// Returns the event that forgets a gateway, if the asker may request that.
-    fn forget_gateway(
-        &self,
-        asker: &Asker,
-        query: &ForgetGatewayQuery,
-    ) -> Result<Event, &'static str> {
-        let ForgetGatewayQuery { gateway, region, .. } = query.clone();
-        // A region can remove its own gateways anyway, with a drain.
-        if *asker != Asker::OwnRegion && *asker != Asker::Other(Some(region.clone())) {
-            return Err("another region may request this only for its own gateways");
-        }
-        self.core.may_forget_gateway(&gateway, &region)?;
-        tracing::info!(%gateway, %region, "gateway forgotten");
-        Ok(Event::ForgetGateway { gateway, region })
     }
 
     /// Returns the work for the facts about our broker's servers.

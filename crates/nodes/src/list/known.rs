@@ -2,17 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_core::{CollectiveSummary, KNOWN_FOR, NodeSummary, Now};
+use antiphon_core::{CollectiveSummary, NodeSummary, Now};
 use antiphon_wire::{
     Agent, Collective,
     reach::{NamesPage, NamesQuery, PAGE_NAME_BYTES_MAX, Scope, Tally},
 };
 
 use super::NodeList;
-use crate::{
-    NoticeKind,
-    node::{Node, Presence, Profile, words},
-};
+use crate::node::{Node, Presence, Profile, words};
 
 /// The bytes around a name in JSON.
 const NAME_OVERHEAD_BYTES: usize = 3;
@@ -102,34 +99,13 @@ impl NodeList {
         page
     }
 
-    /// Stops expecting the absent nodes, and those that no gateway reads, until a reading shows them.
-    /// Returns their number.
-    pub fn dismiss(&mut self, now: Now) -> u64 {
-        let oldest_secs = self.oldest_known_secs(now);
-        let date = self.steady(now);
-        let mut count = 0;
-        for node in self.nodes.values_mut() {
-            if node.is_known(oldest_secs)
-                && (node.is_unread || node.presence() != Presence::Connected)
-            {
-                node.set_notice(NoticeKind::Dismissed, date);
-                node.mark_for_copies(&mut self.version);
-                count += 1;
-            }
-        }
-        // Some of them may have returned since the last reading.
-        self.schedule.want(now.mono);
-        self.revision += 1;
-        count
-    }
-
     fn stored_collectives(&self) -> BTreeSet<Collective> {
         let names = self.profiles.iter().flat_map(|profile| words(&profile.collectives));
         names.filter_map(|name| name.parse().ok()).collect()
     }
 
-    fn oldest_known_secs(&self, now: Now) -> u64 {
-        self.earliest_secs(now).saturating_sub(KNOWN_FOR.as_secs())
+    pub(super) fn oldest_known_secs(&self, now: Now) -> u64 {
+        self.earliest_secs(now).saturating_sub(self.known_for.as_secs())
     }
 
     fn known(&self, now: Now) -> impl Iterator<Item = (&str, &Node)> {

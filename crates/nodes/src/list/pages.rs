@@ -66,7 +66,10 @@ impl NodeList {
     fn fitting(&self, query: &NodesQuery, now: Now) -> impl Iterator<Item = (&str, &Node)> {
         let within =
             query.absent_within_secs.map(|secs| self.earliest_secs(now).saturating_sub(secs));
-        let absent_since_secs = within.unwrap_or(query.absent_since_secs);
+        let mut absent_since_secs = within.unwrap_or(query.absent_since_secs);
+        if query.with_known {
+            absent_since_secs = absent_since_secs.min(self.oldest_known_secs(now));
+        }
         let fits = move |node: &Node| {
             // Only operators ask for recent nodes. Siblings need the dismissed ones too.
             let is_hidden = within.is_some() && node.notice.kind == NoticeKind::Dismissed;

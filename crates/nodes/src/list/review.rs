@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use antiphon_core::Now;
+use antiphon_core::{KNOWN_FOR_MAX, Now};
 
 use super::NodeList;
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Time for which a node that has left is remembered.
-pub(crate) const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
+pub(crate) const KEPT_FOR: Duration = KNOWN_FOR_MAX;
 /// Longest time for which a node may be away without a shutdown event before operators see that it has
 /// left. Nodes reconnect within this time when their server restarts.
 const RETURN_TIME_MAX: Duration = Duration::from_secs(60);

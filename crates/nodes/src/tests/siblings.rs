@@ -375,7 +375,7 @@ fn dismissal_outlasts_an_old_file_and_ends_with_a_connection() {
     region.machines[1].nodes.clear();
     region.run(2);
 
-    assert_eq!(region.agreed(NodeList::dismiss), 1);
+    assert_eq!(region.agreed(NodeList::dismiss_absent), ["b"]);
     region.start(0, file);
     region.run(10);
     assert_eq!(region.summary().tally(&scope(None)).unwrap().known.nodes, 2);
@@ -427,14 +427,14 @@ fn nodes_of_a_server_that_stays_unread_are_known_for_a_day_unless_dismissed() {
     let [mut waiting, mut dismissing] = [cluster(), cluster()].map(|mut region| {
         region.stop(2);
         region.run(60);
-        assert_eq!(region.agreed(NodeList::dismiss), 0);
+        assert_eq!(region.agreed(NodeList::dismiss_absent).len(), 0);
         region.run(300);
         region
     });
 
     waiting.second += 86_400;
     waiting.run(2);
-    assert_eq!(dismissing.agreed(NodeList::dismiss), 1);
+    assert_eq!(dismissing.agreed(NodeList::dismiss_absent), ["c"]);
 
     for mut region in [waiting, dismissing] {
         assert_eq!((region.summary().connected, region.summary().is_partial), (2, true));

@@ -16,7 +16,7 @@ pub const PAGE_NAME_BYTES_MAX: usize = 512 << 10;
 /// The known nodes that a discovery is compared with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scope {
-    /// The collective in which they were connected within the last day.
+    /// The collective in which they are or were connected.
     pub collective: Collective,
     /// The agent that they have, if the discovery asks for one.
     #[serde(default, skip_serializing_if = "is_default")]

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use antiphon_admin::{Report, nodes::NodesQuery};
 use antiphon_client::config::ConfigError;
+use antiphon_core::KNOWN_FOR_DEFAULT;
 
 use super::{ReportFormat, check_region};
 use crate::{
@@ -26,9 +27,10 @@ pub struct Args {
     /// Show only nodes that have left, and nodes that do not answer
     #[arg(long)]
     missing: bool,
-    /// Show nodes that are gone if they were connected within this time, at most 30d
-    #[arg(long, value_name = "TIME", default_value = "1d", value_parser = humantime::parse_duration)]
-    since: Duration,
+    /// Show nodes that are gone if they were connected within this time, at most 30d [default: 1d, or
+    /// as long as their region knows them]
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    since: Option<Duration>,
     /// With --missing: client configuration for the ping [default: Choria's usual files]
     #[arg(long, value_name = "FILE")]
     client: Option<PathBuf>,
@@ -53,7 +55,8 @@ impl Args {
         let mut asked = self.admin.connect().await?;
         let report = asked.report().await?;
         check_region(&report, self.pick.region())?;
-        let wanted = NodesQuery::seen_within(self.since, report.at);
+        let recent = NodesQuery::seen_within(self.since.unwrap_or(KNOWN_FOR_DEFAULT), report.at);
+        let wanted = NodesQuery { with_known: self.since.is_none(), ..recent };
         let region = self.pick.region();
         let mut found = query(&asked, &report.core, region, &wanted, self.timeout).await?;
         let mut exit = explain_gaps(&found);

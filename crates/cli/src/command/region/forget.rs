@@ -1,17 +1,23 @@
-//! `antiphon region forget`: stops expecting a region that no list has, or its absent nodes.
+//! `antiphon region forget`: stops expecting nodes, or a region that no list has.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_admin::{ForgetQuery, ForgottenNodes};
-use antiphon_core::RegionId;
+use antiphon_admin::{
+    ForgetQuery, ForgetScope, ForgottenNodes, Report,
+    nodes::{NodeView, NodesQuery, NoticeKind},
+};
+use antiphon_core::{RegionId, Release, Snapshot};
+use antiphon_text::printable::clean_line;
 use anyhow::anyhow;
+use clap::builder::NonEmptyStringValueParser;
+use tokio::time::{Instant, sleep};
 
 use crate::{
     Exit, Failure,
     command::runtime,
     output::{human, screen::message},
     source::{
-        admin::{AdminArgs, who},
+        admin::{AdminArgs, AdminConnection, who},
         ask_all, siblings,
         target::Target,
     },
@@ -20,58 +26,73 @@ use crate::{
 
 /// The time that a gateway of the same region may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(3);
+/// The time that a linked sibling may take to copy a change of the list of nodes.
+const COPY_TIMEOUT: Duration = Duration::from_secs(5);
+const COPY_POLL: Duration = Duration::from_millis(250);
 
 /// The arguments of `antiphon region forget`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
     /// The region
     region: RegionId,
-    /// Forget only its absent nodes, until they connect again. Ask a gateway of that region
-    #[arg(long)]
+    /// Forget only this absent node, until it connects again; can be repeated. Ask a gateway of that
+    /// region
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    node: Vec<String>,
+    /// Forget all its absent nodes in that way, even those that have only crashed
+    #[arg(long, conflicts_with = "node")]
     nodes: bool,
     #[command(flatten)]
     admin: AdminArgs,
 }
 
-pub(super) fn run(Args { region, nodes, admin }: &Args) -> Result<Exit, Failure> {
+impl Args {
+    fn scope(&self) -> Result<ForgetScope, Failure> {
+        let names: BTreeSet<_> = self.node.iter().map(|name| name.trim().to_owned()).collect();
+        if serde_json::to_vec(&names).map_err(Failure::usage)?.len() > ForgetScope::NAME_BYTES_MAX {
+            let most = human::bytes(ForgetScope::NAME_BYTES_MAX as u64);
+            return Err(Failure::usage(anyhow!(
+                "--node: the names take more than {most}: divide them among several commands"
+            )));
+        }
+        Ok(if !names.is_empty() {
+            ForgetScope::Nodes(names)
+        } else if self.nodes {
+            ForgetScope::AbsentNodes
+        } else {
+            ForgetScope::Region
+        })
+    }
+}
+
+pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
+    let scope = args.scope()?;
+    let wants_effect = scope != ForgetScope::Region;
+    let query = ForgetQuery { region: args.region.clone(), scope, wants_effect, by: who() };
     runtime()?.block_on(async {
-        let mut asked = admin.connect().await?;
+        let mut asked = args.admin.connect().await?;
         let report = asked.report().await?;
-        let core = &report.core;
-        let known = core.regions.iter().map(|view| &view.region).chain(&core.never_joined);
-        if !known.clone().any(|known| known == region) {
-            if core.gateways.iter().any(|member| member.gateway.as_str() == region.as_str()) {
-                return Err(Failure::usage(anyhow!(
-                    "{region} is a gateway: use antiphon gateway forget {region}"
-                )));
-            }
-            let hint = did_you_mean(region.as_str(), known.map(RegionId::as_str));
-            return Err(Failure::usage(anyhow!(
-                "{} expects no region {region}{hint}",
-                core.gateway
-            )));
-        }
-        // A gateway of 0.4.0 ignores the option, and would forget another region altogether.
-        if *nodes && *region != core.region {
-            return Err(Failure::usage(anyhow!(
-                "--nodes needs a gateway of {region}, but {} is in {}: run this in {region}",
-                core.gateway,
-                core.region
-            )));
-        }
-        let subject =
-            if *nodes { format!("the absent nodes of {region}") } else { region.to_string() };
-        let query = ForgetQuery {
-            region: region.clone(),
-            only_nodes: *nodes,
-            wants_effect: *nodes,
-            by: who(),
-        };
-        let own = asked.ask(&Target::of(core), &query, TIMEOUT).await?;
+        check_region(&report.core, &query.region)?;
+        check_gateway(&report, &query)?;
+        let own = asked.ask(&Target::of(&report.core), &query, TIMEOUT).await?;
+        let subject = subject(&query);
         let own = own.map_err(|why| Failure::usage(anyhow!("cannot forget {subject}: {why}")))?;
-        let (done, silent) = ask_all(&asked, siblings(&report), |asked, target| {
+        let (mut effects, silent) = ask_all(&asked, siblings(&report), |asked, target| {
+            let takes_names = report.core.gateways.iter().any(|member| {
+                member.gateway == target.gateway && Release::forgets_named_nodes(&member.version)
+            });
             let query = query.clone();
-            async move { asked.ask(&target, &query, TIMEOUT).await }
+            async move {
+                match query.scope {
+                    ForgetScope::Nodes(names) if !takes_names => {
+                        until_copied(&asked, &target, names).await
+                    }
+                    ForgetScope::Region | ForgetScope::AbsentNodes | ForgetScope::Nodes(_) => {
+                        asked.ask(&target, &query, TIMEOUT).await
+                    }
+                }
+            }
         })
         .await?;
         for it in &silent {
@@ -80,19 +101,92 @@ pub(super) fn run(Args { region, nodes, admin }: &Args) -> Result<Exit, Failure>
                 it.gateway, it.reason
             ));
         }
-        let gateways = human::count(done.len() as u64 + 1, "gateway");
-        if *nodes {
-            let effects: Vec<_> = done.into_iter().chain([own]).collect();
-            message(format_args!("{} (confirmed by {gateways})", describe(region, &effects)));
-        } else {
-            message(format_args!("{subject} is forgotten by {gateways} of {}", core.region));
-        }
+        effects.push(own);
+        message(describe(&report.core, &query, &effects));
         Ok(if silent.is_empty() { Exit::Good } else { Exit::Unanswered })
     })
 }
 
-/// Describes what the gateways of a region have done about its absent nodes.
-fn describe(region: &RegionId, effects: &[Option<ForgottenNodes>]) -> String {
+fn check_region(core: &Snapshot, region: &RegionId) -> Result<(), Failure> {
+    let known = core.regions.iter().map(|view| &view.region).chain(&core.never_joined);
+    if known.clone().any(|known| known == region) {
+        return Ok(());
+    }
+    if core.gateways.iter().any(|member| member.gateway.as_str() == region.as_str()) {
+        return Err(Failure::usage(anyhow!(
+            "{region} is a gateway: use antiphon gateway forget {region}"
+        )));
+    }
+    let hint = did_you_mean(region.as_str(), known.map(RegionId::as_str));
+    Err(Failure::usage(anyhow!("{} expects no region {region}{hint}", core.gateway)))
+}
+
+/// Checks that the connected gateway can forget the nodes of a request.
+fn check_gateway(report: &Report, query: &ForgetQuery) -> Result<(), Failure> {
+    let Snapshot { gateway, region: ours, .. } = &report.core;
+    let version = clean_line(&report.daemon.version);
+    let region = &query.region;
+    // A gateway of 0.4.0 ignores the scope, and would forget another region altogether.
+    if query.scope != ForgetScope::Region && region != ours {
+        return Err(Failure::usage(anyhow!(
+            "only a gateway of {region} can forget its nodes, but {gateway} is in {ours}: run this \
+             in {region}"
+        )));
+    }
+    if matches!(query.scope, ForgetScope::Nodes(_)) && !Release::forgets_named_nodes(&version) {
+        return Err(Failure::usage(anyhow!(
+            "--node needs a gateway of 0.7.0 or later, but {gateway} runs {version}: upgrade it, or \
+             run this at a gateway of {region} that is upgraded"
+        )));
+    }
+    Ok(())
+}
+
+/// Waits until a gateway of 0.6.0, which takes no names, has copied their dismissal from a sibling.
+async fn until_copied(
+    asked: &AdminConnection,
+    target: &Target,
+    names: BTreeSet<String>,
+) -> Result<Result<Option<ForgottenNodes>, String>, Failure> {
+    let query = NodesQuery { names, ..NodesQuery::everything() };
+    let is_dismissed = |node: &NodeView| {
+        let notice = node.details.as_ref().and_then(|details| details.notice);
+        notice.is_some_and(|notice| notice.kind == NoticeKind::Dismissed)
+    };
+    let deadline = Instant::now() + COPY_TIMEOUT;
+    while Instant::now() < deadline {
+        match asked.ask(target, &query, TIMEOUT).await? {
+            Ok(page) if page.content.nodes.iter().all(is_dismissed) => return Ok(Ok(None)),
+            Ok(_) => sleep(COPY_POLL).await,
+            Err(reason) => return Ok(Err(reason)),
+        }
+    }
+    Ok(Err("its release takes no names, and it has not copied the change".to_owned()))
+}
+
+fn subject(ForgetQuery { region, scope, .. }: &ForgetQuery) -> String {
+    match scope {
+        ForgetScope::Region => region.to_string(),
+        ForgetScope::AbsentNodes => format!("the absent nodes of {region}"),
+        ForgetScope::Nodes(_) => format!("nodes of {region}"),
+    }
+}
+
+/// Describes what the gateways have done, from the effect at each.
+fn describe(core: &Snapshot, query: &ForgetQuery, effects: &[Option<ForgottenNodes>]) -> String {
+    let region = &query.region;
+    let gateways = human::count(effects.len() as u64, "gateway");
+    let effect = match &query.scope {
+        ForgetScope::Region => {
+            return format!("{region} is forgotten by {gateways} of {}", core.region);
+        }
+        ForgetScope::AbsentNodes => describe_absent(region, effects),
+        ForgetScope::Nodes(names) => format!("{region} no longer expects {}", human::list(names)),
+    };
+    format!("{} (confirmed by {gateways})", clean_line(&effect))
+}
+
+fn describe_absent(region: &RegionId, effects: &[Option<ForgottenNodes>]) -> String {
     if effects.contains(&None) {
         return format!(
             "a sudden loss of nodes in {region} is forgotten, but gateways of 0.5.0 or earlier \
@@ -100,9 +194,20 @@ fn describe(region: &RegionId, effects: &[Option<ForgottenNodes>]) -> String {
         );
     }
     // A sibling may have copied the change before it was asked.
-    match effects.iter().flatten().filter_map(|effect| effect.dismissed).max() {
-        Some(0) => format!("{region} has no absent node to forget"),
-        Some(count) => format!("{region} no longer expects {}", human::count(count, "absent node")),
-        None => format!("{region} has no list of nodes, and expects none until one answers again"),
+    let effects = effects.iter().flatten();
+    let Some(most) = effects.clone().filter_map(|effect| effect.dismissed).max() else {
+        return format!("{region} has no list of nodes, and expects none until one answers again");
+    };
+    let names: BTreeSet<_> = effects.flat_map(|effect| &effect.names).collect();
+    let named = names.len() as u64;
+    let count = human::count(most.max(named), "absent node");
+    let names = human::list(names);
+    match (named, most.saturating_sub(named)) {
+        (0, 0) => format!("{region} has no absent node to forget"),
+        (0, _) => {
+            format!("{region} no longer expects {count}, which gateways of 0.6.0 do not name")
+        }
+        (_, 0) => format!("{region} no longer expects {count}: {names}"),
+        (_, more) => format!("{region} no longer expects {count}: {names} and {more} more"),
     }
 }

@@ -17,6 +17,7 @@ use crate::{
         AGAIN,
         document::set_in,
         folder::{self, Role},
+        known_for,
         links::{self, POLL},
         may_lose,
         plan::{Plan, Run},
@@ -33,32 +34,36 @@ const FIND_TIMEOUT: Duration = Duration::from_secs(20);
 enum Shared {
     Transit,
     MayLose,
+    KnownFor,
 }
 
 impl Shared {
-    const ALL: [Self; 2] = [Self::Transit, Self::MayLose];
+    const ALL: [Self; 3] = [Self::Transit, Self::MayLose, Self::KnownFor];
 
     /// Returns the file that contains the default, until siblings or the operator have decided.
     const fn pending_file(self) -> &'static str {
         match self {
             Self::Transit => "transit.pending",
             Self::MayLose => "may-lose.pending",
+            Self::KnownFor => "known-for.pending",
         }
     }
 
     /// Returns the value as that file stores it.
     fn stored(self, config: &Config) -> String {
-        match (self, config.may_lose_percent) {
-            (Self::Transit, _) => format!("{}\n", config.transit),
-            (Self::MayLose, Some(percent)) => format!("{percent}%\n"),
-            (Self::MayLose, None) => "unset\n".to_owned(),
-        }
+        let value = match self {
+            Self::Transit => Some(config.transit.to_string()),
+            Self::MayLose => config.may_lose_percent.map(|percent| format!("{percent}%")),
+            Self::KnownFor => config.declared_known_for.map(known_for::text),
+        };
+        format!("{}\n", value.as_deref().unwrap_or("unset"))
     }
 
     fn is_ordered(self, plan: &Plan<'_>) -> bool {
         match self {
             Self::Transit => plan.orders_transit,
             Self::MayLose => plan.orders_may_lose,
+            Self::KnownFor => plan.orders_known_for,
         }
     }
 
@@ -74,6 +79,11 @@ impl Shared {
             Self::MayLose => {
                 let shares = siblings.iter().map(|sibling| sibling.may_lose_percent);
                 may_lose::set(document, may_lose::of_region(shares));
+            }
+            Self::KnownFor => {
+                if let Some(time) = siblings.iter().filter_map(|sibling| sibling.known_for).max() {
+                    known_for::set(document, time);
+                }
             }
         }
     }
@@ -119,8 +129,8 @@ pub(super) async fn follow_siblings(
         Box::pin(replace_config(plan, &document.to_string(), config, gateway)).await?;
     } else if accepts_us || rejects_us {
         message(format_args!(
-            "\nThe siblings are not linked yet. If they have other settings for transit or \
-             --may-lose, take these over once they are: {AGAIN}"
+            "\nThe siblings are not linked yet. If they have other settings for transit, \
+             --may-lose or --known-for, take these over once they are: {AGAIN}"
         ));
         return Ok(());
     }

@@ -118,7 +118,11 @@ impl Answers {
     }
 
     fn nodes_text(&self) -> Option<String> {
-        Some(format!("\n[nodes]\nmay_lose = \"{}%\"\n", self.may_lose?))
+        let share = self.may_lose.map(|percent| format!("may_lose = \"{percent}%\"\n"));
+        let time = self.known_for.map(crate::installer::known_for::text);
+        let time = time.map(|time| format!("known_for = \"{time}\"\n"));
+        let keys: String = share.into_iter().chain(time).collect();
+        (!keys.is_empty()).then(|| format!("\n[nodes]\n{keys}"))
     }
 
     fn vouch_text(&self) -> Option<String> {

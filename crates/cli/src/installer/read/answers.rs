@@ -62,6 +62,8 @@ pub(crate) struct Answers {
     pub(crate) transit: Option<bool>,
     /// The share of its nodes that the region may suddenly lose, in per cent.
     pub(crate) may_lose: Option<u8>,
+    /// The time for which the region knows an absent node.
+    pub(crate) known_for: Option<std::time::Duration>,
     /// True if peers may find an IPv6 address for the advertised name.
     pub(crate) needs_ipv6: bool,
     /// The signed list of regions, if the gateway uses one.
@@ -200,6 +202,7 @@ impl Answers {
             separate_teams: args.separate_teams,
             transit,
             may_lose: args.may_lose,
+            known_for: args.known_for,
             needs_ipv6: false,
             folder,
         })

@@ -59,3 +59,15 @@ fn share_of_the_region_outweighs_that_of_another_new_sibling() {
         assert_eq!(may_lose::of_region([Some(25), share].into_iter()), share);
     }
 }
+
+#[tokio::test]
+async fn time_for_which_nodes_are_known_survives_later_runs() {
+    let machine = Machine::new("");
+    assert_eq!(machine.run(JOIN).await.config.declared_known_for, None);
+
+    for options in ["--known-for 7d".to_owned(), String::new(), format!("{JOIN} --force")] {
+        assert_eq!(machine.install(&options).await.known_for().as_secs(), 7 * 86_400, "{options}");
+    }
+    let error = machine.error("--known-for 31d").await;
+    assert!(error.contains("from a second to 30 days"), "{error}");
+}

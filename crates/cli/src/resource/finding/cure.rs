@@ -36,6 +36,8 @@ pub(crate) enum Cure<'a> {
     Monitors,
     /// Declare the share of nodes that the region may lose.
     MayLose,
+    /// The same time for which absent nodes are known at all gateways of a region.
+    KnownFor,
     /// Vouch only for callers on the nodes' whitelist.
     ApplyWhitelist,
     /// Use a certificate that is not the machine's.
@@ -72,6 +74,7 @@ impl Cure<'_> {
             | Self::Export(_)
             | Self::Monitors
             | Self::MayLose
+            | Self::KnownFor
             | Self::ApplyWhitelist
             | Self::OwnCertificate
             | Self::Renew(_) => false,
@@ -118,6 +121,7 @@ impl Cure<'_> {
             Self::Monitors => run("open the monitoring port of each broker, and ")
                 .words(": docs/join.md#monitor-a-cluster"),
             Self::MayLose => run("").words(" --may-lose SHARE"),
+            Self::KnownFor => run("").words(" --known-for TIME"),
             Self::ApplyWhitelist => run("on its machine, ").words(" --apply-whitelist"),
             Self::OwnCertificate => run("on its machine, ").words(" --own-certificate"),
             Self::Renew(names) => match names.iter().find(|name| name.ends_with(GATEWAY_SUFFIX)) {
@@ -166,6 +170,7 @@ impl Cure<'_> {
             Self::Export(new) => Advice::hint("add ").value(new).words(" to collectives"),
             Self::Monitors => Advice::hint("correct broker.choriaReplicas or broker.monitors"),
             Self::MayLose => Advice::hint("set mayLose"),
+            Self::KnownFor => Advice::hint("set config.nodes.known_for"),
             Self::Renew(_) => {
                 return Some(Advice::hint(
                     "renew its Secret; with cert-manager, kubectl describe certificate shows why that fails",

@@ -49,6 +49,10 @@ pub struct Document<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("$comment" = "since 0.3.0"))]
     absent: Vec<AbsentRegion>,
+    /// The time for which its region knows an absent node. Left out if the region declares none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("$comment" = "since 0.7.0"))]
+    nodes_known_for_ms: Option<u64>,
     /// The messages that wait, by destination and priority.
     queues: Vec<Queue<'a>>,
     /// The certificate for links.
@@ -254,6 +258,7 @@ pub fn document<'a>(report: &'a Report) -> Document<'a> {
         version: &daemon.version,
         pid: daemon.pid,
         uptime_ms: millis(daemon.uptime),
+        nodes_known_for_ms: daemon.settings.known_for.map(millis),
         config: &daemon.config,
         endpoint: &daemon.endpoint,
         broker: broker(report),

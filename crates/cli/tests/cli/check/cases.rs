@@ -542,6 +542,9 @@ fn broker() -> Vec<(&'static str, Break)> {
             first(evidence).core.regions[0].troubles.node_loss = Some(loss);
         }),
         ("BROK-043", |evidence| first(evidence).daemon.settings.may_lose_percent = Some(25)),
+        ("BROK-044", |evidence| {
+            first(evidence).daemon.settings.known_for = Some(Duration::from_secs(7 * 86_400));
+        }),
         ("BROK-011", |evidence| {
             let server = server(evidence);
             (server.error, server.nodes) = (Some("connection refused".to_owned()), None);

@@ -92,6 +92,7 @@ fn certificate_of_the_gateway_itself_is_renewed_by_the_command() {
 fn weakened_guards_are_advice_with_the_whole_command() {
     for (code, cure) in [
         ("BROK-043", "antiphon config new --install --may-lose SHARE"),
+        ("BROK-044", "antiphon config new --install --known-for TIME"),
         ("IDENT-032", "antiphon config new --install --apply-whitelist"),
         ("IDENT-033", "antiphon config new --install --own-certificate"),
         ("IDENT-034", "systemctl start antiphon-certificates"),

@@ -5,11 +5,13 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_wire::{Collective, reach::Delivery};
 
 use super::{Kind, Record, RecordId, Records};
-use crate::{DropReason, KNOWN_FOR, RegionId, Tally};
+use crate::{DropReason, RegionId, Tally};
 
 /// Limit on the pairs of region and collective that are known to have nodes. Further ones count as
 /// regions that have never answered.
 const POPULATED_MAX: usize = 16_384;
+/// Time for which a sign of nodes counts. It matters only while the region's hints state nothing.
+const POPULATED_FOR: Duration = Duration::from_secs(86_400);
 
 /// The outcomes of one request at this gateway.
 #[derive(Debug, Default)]
@@ -48,7 +50,7 @@ impl Records {
     ) -> bool {
         self.populated
             .get(&(region.clone(), collective.clone()))
-            .is_some_and(|at| now < *at + KNOWN_FOR)
+            .is_some_and(|at| now < *at + POPULATED_FOR)
     }
 
     /// Notes the time of a sign of nodes in a region's collective, or that none are expected there.

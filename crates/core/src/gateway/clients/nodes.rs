@@ -78,7 +78,7 @@ fn witnesses<'a>(
 fn presence(witnesses: &[Witness<'_>]) -> Option<Nodes> {
     let is_empty = witnesses.iter().all(|witness| witness.index.hints.identities == 0)
         && witnesses.iter().any(|witness| witness.index.complete && !witness.is_joined);
-    // A sibling without monitors remembers replies for a day, whatever a complete reading shows.
+    // A sibling without monitors remembers earlier replies, whatever a complete reading shows.
     let informed = witnesses.iter().filter(|witness| witness.has_monitors || !is_empty);
     let hints = informed.map(|witness| &witness.index.hints);
     let stated = hints.clone().filter_map(|hints| hints.expects_nodes).max();

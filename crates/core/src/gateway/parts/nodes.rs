@@ -147,15 +147,16 @@ impl KnownNodes {
         if self.has_whole_list() {
             self.repliers = Repliers::default();
         }
-        self.has_changed |= self.repliers.expire(view.now.mono);
+        let known_for = view.config.known_for();
+        self.has_changed |= self.repliers.expire(known_for, view.now.mono);
         // The machines of a site are often just switched off.
         let may_lose_all = view.may_be_site() || !view.config.hints.monitors;
         match Tolerance::declared(view.config.may_lose_percent).filter(|_| !may_lose_all) {
             Some(tolerance) => self.review_loss(tolerance, view),
             None => self.census.reset(view.now),
         }
-        self.task.due =
-            self.census.next_deadline().into_iter().chain(self.repliers.next_deadline()).min();
+        let deadlines = [self.census.next_deadline(), self.repliers.next_deadline(known_for)];
+        self.task.due = deadlines.into_iter().flatten().min();
         Some(NodeReview {
             loss: self.census.loss(),
             has_changed: std::mem::take(&mut self.has_changed),

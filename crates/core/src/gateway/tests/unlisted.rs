@@ -64,6 +64,19 @@ fn node_that_has_answered_is_expected_for_a_day() {
 }
 
 #[test]
+fn node_that_has_answered_is_expected_for_the_declared_time() {
+    let (mut bench, ..) = answered();
+    let declared_known_for = Some(Duration::from_secs(72 * 3600));
+    let config = Box::new(Config { declared_known_for, ..bench.gateway.config.clone() });
+    bench.handle(Event::Reconfigured { config });
+
+    for (hours, expected) in [(71, Nodes::Present), (1, Nodes::Unknown)] {
+        bench.wait(hours * 3600);
+        assert_eq!(nodes(&mut bench, "eu"), expected);
+    }
+}
+
+#[test]
 fn forgotten_node_is_expected_only_after_its_next_answer() {
     let (mut bench, _, reply) = answered();
 

@@ -43,12 +43,12 @@ pub struct CollectiveHints {
     pub complete: bool,
     /// The number of identities.
     pub identities: u64,
-    /// The number of nodes that were connected within the last day, and are not now.
+    /// The number of known nodes that are not connected.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub disconnected: u64,
-    /// True if nodes should answer: the region's list has connected ones, or some have replied within a
-    /// day and announced no stop. False if all that the gateway knew have stopped, are forgotten, or have
-    /// been gone for a day. `None` if it cannot tell, and before 0.6.0.
+    /// True if nodes should answer: the region's list has connected ones, or some have replied
+    /// recently and announced no stop. False if all that the gateway knew have stopped, are forgotten, or have
+    /// ceased to be known. `None` if it cannot tell, and before 0.6.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expects_nodes: Option<bool>,
     /// The time of the reading, in whole seconds since 1970-01-01 UTC. Zero if the servers were

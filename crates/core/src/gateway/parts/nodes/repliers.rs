@@ -1,4 +1,4 @@
-//! The nodes whose replies have passed this gateway within a day. Each sibling gets a share of the
+//! The nodes whose replies have passed this gateway recently. Each sibling gets a share of the
 //! replies and all shutdown events, so a region expects nodes while any of its gateways does.
 
 use std::{
@@ -8,10 +8,7 @@ use std::{
 
 use antiphon_wire::Collective;
 
-use crate::{
-    IdentityHash,
-    model::{hints::identity_map::IdentityMap, node_summary::KNOWN_FOR},
-};
+use crate::{IdentityHash, model::hints::identity_map::IdentityMap};
 
 /// Limit on the nodes, over all collectives. Beyond it, a node is noted only if no other one runs in its
 /// collective, and replaces the stopped ones there.
@@ -26,7 +23,10 @@ pub(super) struct Repliers {
     /// The nodes of the exported collectives. An entry stays when its nodes are gone.
     collectives: BTreeMap<Collective, Group>,
     len: usize,
-    next_expiry: Option<Duration>,
+    /// A time that is not later than the last reply of any of the nodes.
+    oldest_reply: Option<Duration>,
+    /// The earliest time for the next search for old entries.
+    spaced_until: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -54,8 +54,8 @@ impl Repliers {
         self.collectives.get(collective).map(|group| group.running > 0)
     }
 
-    pub(super) fn next_deadline(&self) -> Option<Duration> {
-        self.next_expiry
+    pub(super) fn next_deadline(&self, known_for: Duration) -> Option<Duration> {
+        self.oldest_reply.map(|replied| (replied + known_for).max(self.spaced_until))
     }
 
     /// Notes a reply. Returns true if no node was expected in the collective before.
@@ -79,7 +79,7 @@ impl Repliers {
             group.nodes.insert(node, Replier { replied: now, stopped: None });
             group.running += 1;
             self.len += 1;
-            self.next_expiry.get_or_insert(now + KNOWN_FOR);
+            self.oldest_reply.get_or_insert(now);
         }
         was_idle && group.running > 0
     }
@@ -98,19 +98,19 @@ impl Repliers {
         has_changed
     }
 
-    /// Forgets the nodes that have not replied for a day. Returns true if that was due.
-    pub(super) fn expire(&mut self, now: Duration) -> bool {
-        if self.next_expiry.is_none_or(|due| now < due) {
+    /// Forgets the nodes that have not replied for `known_for`. Returns true if that was due.
+    pub(super) fn expire(&mut self, known_for: Duration, now: Duration) -> bool {
+        if self.next_deadline(known_for).is_none_or(|due| now < due) {
             return false;
         }
         for group in self.collectives.values_mut() {
-            group.nodes.retain(|_, node| now < node.replied + KNOWN_FOR);
+            group.nodes.retain(|_, node| now < node.replied + known_for);
             group.running = group.nodes.values().filter(|node| node.stopped.is_none()).count();
         }
         let nodes = self.collectives.values().flat_map(|group| group.nodes.values());
         self.len = nodes.clone().count();
-        let oldest = nodes.map(|node| node.replied).min();
-        self.next_expiry = oldest.map(|replied| (replied + KNOWN_FOR).max(now + EXPIRY_SPACING));
+        self.oldest_reply = nodes.map(|node| node.replied).min();
+        self.spaced_until = now + EXPIRY_SPACING;
         true
     }
 }
