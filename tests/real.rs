@@ -16,6 +16,7 @@ mod finish;
 mod guide;
 mod hostile;
 mod interest;
+mod lab;
 mod lasting_halts;
 mod long;
 mod losses;

@@ -14,11 +14,12 @@ pub use down::{Down, DownError, down};
 pub use regions::{AddOptions, RemoveOptions, add, remove};
 pub use status::{Status, StatusError, StatusRow, status};
 
-use crate::lab::{Lab, Options, ReadyCheck, UpError, down_command};
+use crate::lab::{Lab, Options, ReadyCheck, UpError, down_command, start_stopped};
 use crate::manifest::Manifest;
 use crate::process::Lifetime;
 use crate::progress::Progress;
-use crate::wait;
+use crate::running::{self, Running};
+use crate::{sockets, wait};
 
 /// The options of `antiphon lab up`.
 #[derive(Clone, Debug, clap::Args)]
@@ -61,6 +62,8 @@ pub struct Up {
     pub dir: PathBuf,
     /// The content of `lab.json`.
     pub manifest: Manifest,
+    /// The names of the processes that were started again. `None` if the lab is new.
+    pub restarted: Option<Vec<String>>,
 }
 
 /// The error of `antiphon lab up`, `add` or `remove`. All processes that it started have ended.
@@ -81,7 +84,9 @@ pub enum UpCommandError {
     Interrupted,
 }
 
-/// Starts a lab with processes of this program and leaves it running. Waits until `whole` succeeds.
+/// Starts a lab with processes of this program and leaves it running. Waits until `ready` succeeds.
+///
+/// If a lab already runs in the folder, starts those of its processes that have stopped instead.
 pub async fn up(
     options: &UpOptions,
     ready: Option<ReadyCheck>,
@@ -105,17 +110,50 @@ pub async fn up_with(
         v2_nodes: options.v2_nodes,
         brokers: options.brokers,
         own_cas: options.own_cas,
+        last_node_apart: true,
         ready,
         lifetime: Lifetime::Detachable,
         ..Options::new(&options.dir, program)
     };
-    let lab = tokio::select! {
-        lab = Lab::up(&options, progress) => lab?,
-        () = wait::interrupted() => return Err(UpCommandError::Interrupted),
+    let starting = async {
+        match running_lab(&options.dir) {
+            Some((manifest, running)) => restart(&options, manifest, &running, &*progress).await,
+            None => create(&options, progress).await,
+        }
     };
-    let up = Up { dir: lab.dir().to_owned(), manifest: lab.manifest() };
+    tokio::select! {
+        up = starting => Ok(up?),
+        () = wait::interrupted() => Err(UpCommandError::Interrupted),
+    }
+}
+
+/// Returns the lab in `dir` with its processes, unless none of them runs, or it was shut down.
+fn running_lab(dir: &Path) -> Option<(Manifest, Vec<Running>)> {
+    let running = running::find(dir).ok().filter(|running| !running.is_empty())?;
+    let manifest = Manifest::read(dir).ok().filter(|_| sockets::exist(dir))?;
+    Some((manifest, running))
+}
+
+async fn create(options: &Options, progress: Arc<dyn Progress>) -> Result<Up, UpError> {
+    let lab = Lab::up(options, progress).await?;
+    let up = Up { dir: lab.dir().to_owned(), manifest: lab.manifest(), restarted: None };
     lab.release();
     Ok(up)
+}
+
+async fn restart(
+    options: &Options,
+    mut manifest: Manifest,
+    running: &[Running],
+    progress: &dyn Progress,
+) -> Result<Up, UpError> {
+    let mut names = Vec::new();
+    for mut process in start_stopped(options, &mut manifest, running, progress).await? {
+        process.release();
+        names.push(process.name().to_owned());
+    }
+    let dir = options.dir.canonicalize().unwrap_or_else(|_| options.dir.clone());
+    Ok(Up { dir, manifest, restarted: Some(names) })
 }
 
 impl fmt::Display for Up {
@@ -124,6 +162,16 @@ impl fmt::Display for Up {
         const REGIONS: CommandLine = CommandLine::new("antiphon regions");
         const STATUS: CommandLine = CommandLine::new("antiphon lab status");
         let dir = self.dir.display();
+        match self.restarted.as_deref() {
+            None => {}
+            Some([]) => {
+                writeln!(f, "The lab already runs, and keeps its size. Nothing had stopped.")?
+            }
+            Some(names) => {
+                let names = names.join(", ");
+                writeln!(f, "The lab already runs, and keeps its size. Started again: {names}.")?;
+            }
+        }
         writeln!(f, "The fabric is running. {dir}/lab.json lists its addresses and files.")?;
         for (name, region) in &self.manifest.regions {
             let gateways: Vec<_> = region.gateways.keys().map(String::as_str).collect();

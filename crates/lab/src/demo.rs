@@ -1,30 +1,25 @@
-//! The demonstration: a fabric of three regions, in normal operation and with faults, in less than
-//! a minute.
+//! The demonstration: a job that misses a region and is finished later, a detour, and a killed
+//! gateway, in less than a minute.
 //!
-//! The commands of clients and operators run as separate processes, and are printed as a user would
-//! type them.
+//! The commands of clients and operators run as separate processes. Each is printed as it is run,
+//! with its own output.
 
+mod shell;
 mod story;
 
 use std::{
     path::{Path, PathBuf},
-    process::{ExitStatus, Stdio},
+    process::ExitStatus,
     sync::Arc,
-    time::Duration,
 };
 
-use serde_json::Value;
-
+use self::shell::Shell;
 use crate::{Lab, Options, ReadyCheck, Relayed, UpError, progress::Terminal, wait};
 
 /// Number of nodes in each region.
 const NODES: usize = 10;
-/// Longest time in which the fabric must find another route after a fault.
-const PATIENCE: Duration = Duration::from_secs(15);
-/// The file in the lab's folder with the whole output of the last command that failed.
-const FAILED_OUTPUT: &str = "failed-command.log";
-/// The most lines of a command's messages in an error.
-const REASON_LINES: usize = 3;
+/// The region of the client.
+const HOME: &str = "eu";
 
 /// The error when the demonstration fails.
 #[derive(Debug, thiserror::Error)]
@@ -33,8 +28,8 @@ pub enum DemoError {
     /// The lab did not start.
     #[error("cannot start or change the fabric")]
     Up(#[from] UpError),
-    /// The folder for the lab cannot be created.
-    #[error("cannot create a folder for the fabric")]
+    /// A folder or a file cannot be created.
+    #[error("cannot create the files of the fabric")]
     Folder(#[source] std::io::Error),
     /// A command cannot be started.
     #[error("cannot run `antiphon {command}`")]
@@ -44,8 +39,8 @@ pub enum DemoError {
         /// The error of the operating system.
         source: std::io::Error,
     },
-    /// A command failed.
-    #[error("`antiphon {command}` failed ({status}): {reason}")]
+    /// A command ended with another exit code than expected.
+    #[error("`antiphon {command}` ended unexpectedly ({status}): {reason}")]
     Unexpected {
         /// The arguments of the command.
         command: String,
@@ -89,6 +84,8 @@ async fn show(folder: &Path, program: &Path, ready: ReadyCheck) -> Result<(), De
     let dir = folder.join("lab");
     let mut options = Options::new(&dir, program);
     options.nodes = NODES;
+    options.last_node_apart = true;
+    options.node_audit = true;
     options.relayed = Relayed::Links;
     options.ready = Some(ready);
     let failed =
@@ -99,87 +96,20 @@ async fn show(folder: &Path, program: &Path, ready: ReadyCheck) -> Result<(), De
         Err(error) if !dir.exists() => return Err(error.into()),
         Err(error) => return Err(failed("Start", error.into())),
     };
-    let Options { regions, ready, .. } = options;
-    let mut stage = Stage { lab, program: program.to_owned(), step: "", regions, ready };
+    let shell = Shell::of(&lab, program).map_err(DemoError::Folder)?;
+    let mut stage = Stage { lab, shell, step: "" };
     story::tell(&mut stage).await.map_err(|error| failed(stage.step, error))
 }
 
-/// The lab, and the binary that runs the commands of clients and operators.
+/// The lab, and the shell of its user.
 struct Stage {
     lab: Lab,
-    program: PathBuf,
+    shell: Shell,
     /// The title of the current step.
     step: &'static str,
-    /// The number of regions whose nodes must answer.
-    regions: usize,
-    /// The check that all gateways see each other.
-    ready: Option<ReadyCheck>,
 }
 
-impl Stage {
-    /// Runs a command and returns its output.
-    async fn antiphon(&self, arguments: &[&str]) -> Result<String, DemoError> {
-        let command = arguments.join(" ");
-        let mut process = tokio::process::Command::new(&self.program);
-        process.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
-        let output = process
-            .output()
-            .await
-            .map_err(|source| DemoError::Run { command: command.clone(), source })?;
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        if output.status.success() {
-            return Ok(text);
-        }
-        let messages = String::from_utf8_lossy(&output.stderr);
-        // The reason is enough if the whole output cannot be kept.
-        std::fs::write(self.lab.dir().join(FAILED_OUTPUT), format!("{text}{messages}")).ok();
-        let reason = reason(&text, &messages);
-        Err(DemoError::Unexpected { command, status: output.status, reason })
-    }
-
-    /// Runs a command and parses its output as JSON.
-    async fn json(&self, arguments: &[&str]) -> Result<Value, DemoError> {
-        let text = self.antiphon(arguments).await?;
-        serde_json::from_str(&text).map_err(|error| {
-            DemoError::Failed(format!(
-                "`antiphon {}` printed invalid JSON: {error}",
-                arguments.join(" ")
-            ))
-        })
-    }
-
-    fn dir(&self) -> String {
-        self.lab.dir().display().to_string()
-    }
-}
-
-/// Returns in one line why a command failed: the number of replies, if it printed any as JSON, and
-/// its last messages.
-fn reason(output: &str, messages: &str) -> String {
-    let document = serde_json::from_str::<Value>(output).ok();
-    let replies = document.as_ref().and_then(|document| document.get("replies")?.as_array());
-    let replies = replies.map(|replies| format!("{} nodes answered", replies.len()));
-    // A table ends with its verdict.
-    let text = if messages.trim().is_empty() && document.is_none() { output } else { messages };
-    let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-    let last = lines.iter().skip(lines.len().saturating_sub(REASON_LINES)).copied();
-    let whole = format!("its output is in {FAILED_OUTPUT}");
-    let parts: Vec<&str> = replies.as_deref().into_iter().chain(last).chain([&*whole]).collect();
-    parts.join("; ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_failed_command_is_explained_without_its_json() {
-        let replies = vec![serde_json::json!({"sender": "n1.eu.example.net"}); 20];
-        let output = format!("{:#}", serde_json::json!({ "replies": replies }));
-        assert_eq!(
-            reason(&output, "no node of region us answered\n"),
-            "20 nodes answered; no node of region us answered; its output is in failed-command.log"
-        );
-        assert_eq!(reason("a\nb\n\nc\nd\n", ""), "b; c; d; its output is in failed-command.log");
-    }
+#[allow(clippy::print_stdout, reason = "the demonstration prints its results")]
+fn say(text: &str) {
+    println!("{text}");
 }

@@ -5,6 +5,7 @@ mod files;
 mod keys;
 mod list;
 mod options;
+mod processes;
 mod region;
 mod relays;
 mod start;
@@ -18,6 +19,7 @@ pub(crate) use error::down_command;
 pub(crate) use list::List;
 pub use options::{Options, ReadyCheck, Relayed};
 pub use region::{Gateway, Nodes, Region};
+pub(crate) use start::again::start_stopped;
 pub(crate) use start::join::add_region;
 
 use crate::manifest::Manifest;

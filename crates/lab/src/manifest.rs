@@ -1,6 +1,7 @@
 //! Reads and writes `lab.json`, which contains the addresses and files of a lab.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -76,7 +77,7 @@ pub struct GatewayEntry {
     /// The address of the admin API for `--admin` and the configuration: `unix:PATH`.
     pub admin: String,
     /// The address that serves `/metrics`, `/healthz` and `/readyz`: `127.0.0.1:PORT`.
-    pub http: String,
+    pub http: SocketAddr,
     /// The address that other gateways dial: `localhost:PORT`.
     pub link: String,
     /// The process id.

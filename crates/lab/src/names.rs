@@ -18,6 +18,9 @@ pub const COLLECTIVE_V2: &str = "choria";
 /// The collectives that every region exports.
 pub const COLLECTIVES: [&str; 2] = [COLLECTIVE_V1, COLLECTIVE_V2];
 
+/// The end of the names of all nodes.
+pub const DOMAIN: &str = ".example.net";
+
 /// The names of the first regions. Further regions are named `r7`, `r8` and so on.
 const REGIONS: [&str; 6] = ["eu", "us", "ap", "sa", "af", "oc"];
 
@@ -33,7 +36,7 @@ pub fn gateway(region: &str, number: usize) -> String {
 
 /// Returns the identity of a node, such as `n1.eu.example.net`. Nodes are numbered from 1.
 pub fn node(region: &str, number: usize) -> String {
-    format!("n{number}.{region}.example.net")
+    format!("n{number}.{region}{DOMAIN}")
 }
 
 /// Returns the name of a privileged certificate. Nodes of the region accept requests that it signs

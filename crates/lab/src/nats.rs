@@ -10,6 +10,7 @@ use std::time::Duration;
 pub(crate) use config::config_name;
 pub use find::{NatsNotFound, find};
 pub use server::Server;
+pub(crate) use server::start_again;
 
 use crate::pki::TlsFiles;
 use crate::ports::{self, ATTEMPTS, NoPort};

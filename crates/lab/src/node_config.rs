@@ -9,6 +9,8 @@ use serde_json::json;
 use crate::pki::{ORGANISATION, TlsFiles, TokenFiles};
 use crate::{config_file::table, names};
 
+/// The folder with the files of the nodes, in that of their region.
+pub(crate) const FOLDER: &str = "nodes";
 /// The roles that nodes have in their facts, assigned in turn.
 const ROLES: [&str; 3] = ["web", "db", "cache"];
 
@@ -18,10 +20,28 @@ pub(crate) struct NodeFiles {
     pub(crate) config: PathBuf,
     /// The status file, which the node creates when it connects to its broker.
     pub(crate) status: PathBuf,
+    /// The log of the calls that the node has run, if the lab keeps one.
+    pub(crate) audit: PathBuf,
     facts: PathBuf,
     classes: PathBuf,
     tasks: PathBuf,
     jobs: PathBuf,
+}
+
+impl NodeFiles {
+    /// Returns the paths for a node of the region whose folder is `region`.
+    pub(crate) fn of(region: &Path, identity: &str) -> Self {
+        let file = |ending: &str| region.join(FOLDER).join(format!("{identity}{ending}"));
+        Self {
+            config: file(".toml"),
+            status: file(".json"),
+            audit: file("-audit.log"),
+            facts: file("-facts.json"),
+            classes: file("-classes.txt"),
+            tasks: file("-tasks"),
+            jobs: file("-jobs"),
+        }
+    }
 }
 
 /// The protocol of a node, with its credentials.
@@ -49,20 +69,16 @@ pub(crate) struct Node<'a> {
     /// The folder with modules for Puppet tasks.
     pub(crate) modules: &'a Path,
     pub(crate) protocol: &'a Protocol,
+    /// True if the node keeps an audit log.
+    pub(crate) audit: bool,
 }
 
 impl Node<'_> {
-    /// Writes the node's files to `folder`, and deletes the status file of an earlier run.
-    pub(crate) fn write(&self, folder: &Path) -> io::Result<NodeFiles> {
-        let file = |ending: &str| folder.join(format!("{}{ending}", self.identity));
-        let files = NodeFiles {
-            config: file(".toml"),
-            status: file(".json"),
-            facts: file("-facts.json"),
-            classes: file("-classes.txt"),
-            tasks: file("-tasks"),
-            jobs: file("-jobs"),
-        };
+    /// Writes the node's files below the folder of its region, and deletes the status file of an
+    /// earlier run.
+    pub(crate) fn write(&self, region: &Path) -> io::Result<NodeFiles> {
+        fs::create_dir_all(region.join(FOLDER))?;
+        let files = NodeFiles::of(region, self.identity);
         if files.status.exists() {
             fs::remove_file(&files.status)?;
         }
@@ -107,7 +123,11 @@ impl Node<'_> {
             // All callers with a certificate from the lab's CA may use all actions.
             "authorization": { "enabled": false },
         });
-        table(&config).to_string()
+        let mut config = table(&config);
+        if self.audit {
+            config.extend(table(&json!({ "audit_file": files.audit })));
+        }
+        config.to_string()
     }
 }
 
@@ -123,7 +143,7 @@ mod tests {
         let identity = "n1.eu.example.net";
         let (region, number) = ("eu", 1);
         let (servers, tls, modules) = (&servers, &tls, Path::new("/m"));
-        let node = Node { identity, region, number, servers, tls, modules, protocol };
+        let node = Node { identity, region, number, servers, tls, modules, protocol, audit: false };
         let files = node.write(folder.path()).unwrap();
         let config = fs::read_to_string(&files.config).unwrap().parse().unwrap();
         (config, serde_json::from_slice(&fs::read(&files.facts).unwrap()).unwrap())

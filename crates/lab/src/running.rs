@@ -34,6 +34,11 @@ pub(crate) fn find(dir: &Path) -> io::Result<Vec<Running>> {
 }
 
 impl Running {
+    /// Returns true if the process has this configuration file on its command line.
+    pub(crate) fn uses(&self, config: &Path) -> bool {
+        self.configs.iter().any(|used| used == config)
+    }
+
     /// Returns true if the process is a broker. Brokers are ended last.
     pub(crate) fn is_broker(&self) -> bool {
         self.configs.iter().any(|config| config.extension() == Some(OsStr::new("conf")))

@@ -42,6 +42,11 @@ pub(crate) fn socket(dir: &Path, gateway: &str) -> io::Result<PathBuf> {
     Ok(fs::read_link(link(dir))?.join(format!("{gateway}.sock")))
 }
 
+/// Returns true if the folder that [`Sockets::create`] created for `dir` still exists.
+pub(crate) fn exist(dir: &Path) -> bool {
+    link(dir).is_dir()
+}
+
 /// Deletes the folder and the link that [`Sockets::create`] created for `dir`, if they exist.
 pub(crate) fn remove(dir: &Path) -> io::Result<()> {
     let link = link(dir);

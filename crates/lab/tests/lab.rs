@@ -9,6 +9,7 @@ use std::{env, fs};
 use antiphon_lab::cli::{UpCommandError, UpOptions, down, status, up_with};
 use antiphon_lab::relay::Direction;
 use antiphon_lab::{Lab, Manifest, Options, Relayed, UpError, http, wait};
+use rustix::process::{Pid, Signal, kill_process};
 use toml::Table;
 
 const LONG: Duration = Duration::from_secs(30);
@@ -68,7 +69,7 @@ async fn a_lab_says_where_everything_is_and_ends_with_its_owner() {
     assert_eq!(eu.gateways.keys().collect::<Vec<_>>(), ["eu-1", "eu-2"]);
     assert!(eu.brokers[0].starts_with("nats://localhost:"));
     for gateway in eu.gateways.values() {
-        let answer = http::get(gateway.http.parse().unwrap(), "/readyz").await.unwrap();
+        let answer = http::get(gateway.http, "/readyz").await.unwrap();
         assert_eq!(answer.status, 200);
         let socket = gateway.admin.strip_prefix("unix:").unwrap();
         assert!(socket.len() <= 107 && Path::new(socket).is_absolute(), "{socket}");
@@ -201,16 +202,45 @@ async fn a_lab_in_the_background_outlives_its_start_and_goes_down_once() {
     assert!(running.is_complete(), "{running:?}");
     let kinds: Vec<_> = running.rows.iter().map(|row| row.kind).collect();
     assert_eq!(kinds, ["broker", "broker", "gateway", "nodes"]);
-    let again = up_with(&stand_in(), &small_up(dir.path()), None, Arc::new(())).await.unwrap_err();
-    assert!(matches!(again, UpCommandError::Up(UpError::Running { processes: 4, .. })), "{again}");
+    let again = up_with(&stand_in(), &small_up(dir.path()), None, Arc::new(())).await.unwrap();
+    assert_eq!((again.restarted, again.manifest), (Some(Vec::new()), up.manifest));
 
-    assert_eq!(down(dir.path()).await.unwrap().processes, 4);
+    assert_eq!(down(dir.path()).await.unwrap().processes, 5);
 
     assert!(!pids.iter().any(|pid| is_alive(*pid)));
     assert!(!status(dir.path()).unwrap().is_complete());
     assert_eq!(down(dir.path()).await.unwrap().processes, 0);
     assert!(Manifest::read(dir.path()).is_ok(), "files remain");
     assert!(!dir.path().join("sockets").exists());
+}
+
+#[tokio::test]
+async fn up_restarts_what_has_stopped_and_nothing_else() {
+    let dir = tempfile::tempdir().unwrap();
+    let up = up_with(&stand_in(), &small_up(dir.path()), None, Arc::new(())).await.unwrap();
+    let before = &up.manifest.regions["eu"];
+    let runs_n2 = |pid: &u32| {
+        fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap().contains("n2.eu.example.net")
+    };
+    let nodes = status(dir.path()).unwrap().rows.pop().unwrap().pids;
+    let kill = async |pid: u32| {
+        kill_process(Pid::from_raw(pid.try_into().unwrap()).unwrap(), Signal::KILL).unwrap();
+        wait::until(LONG, async || (!is_alive(pid)).then_some(())).await.unwrap();
+    };
+    kill(nodes.into_iter().find(runs_n2).unwrap()).await;
+    let without_node = status(dir.path()).unwrap();
+    kill(before.broker_pids[1]).await;
+    kill(before.gateways["eu-1"].pid).await;
+
+    let again = up_with(&stand_in(), &small_up(dir.path()), None, Arc::new(())).await;
+
+    let (after, stored) = (status(dir.path()).unwrap(), Manifest::read(dir.path()).unwrap());
+    let all_alive = pids(&stored).into_iter().all(is_alive);
+    assert_eq!(down(dir.path()).await.unwrap().processes, 5);
+    let restarted = again.unwrap().restarted.unwrap();
+    assert_eq!(restarted, ["nats-eu-2", "node n2.eu.example.net", "gateway eu-1"]);
+    assert!(!without_node.is_complete() && after.is_complete() && all_alive, "{after:?}");
+    assert_eq!(stored.regions["eu"].broker_pids[0], before.broker_pids[0]);
 }
 
 #[tokio::test]
@@ -228,6 +258,8 @@ async fn down_ends_a_gateway_that_was_started_by_hand() {
         status(dir.path()).unwrap().rows.into_iter().find(|row| row.pids == [by_hand.id()])
     });
     assert!(found.await.is_some());
+    let again = up_with(&stand_in(), &small_up(dir.path()), None, Arc::new(())).await.unwrap_err();
+    assert!(matches!(again, UpCommandError::Up(UpError::Running { processes: 1, .. })), "{again}");
 
     assert_eq!(down(dir.path()).await.unwrap().processes, 1);
 

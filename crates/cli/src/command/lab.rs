@@ -23,13 +23,13 @@ use crate::{
 /// The subcommands of `antiphon lab`.
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Start a fabric in the background: brokers, gateways, nodes
+    /// Start a fabric in the background, or restart its stopped parts
     Up(UpOptions),
     /// Start one more region, and add it to the running fabric
     Add(AddOptions),
     /// Remove a region from the fabric, and stop its processes
     Remove(RemoveOptions),
-    /// Demonstrate a fabric, also with faults; takes less than a minute
+    /// Watch a job miss a data centre and finish later, on this machine
     Demo,
     /// Stop the lab
     Down(DirOptions),
@@ -111,6 +111,10 @@ fn rows(parts: &[StatusRow]) -> Table {
     let row = |part: &StatusRow| {
         let processes = match part.pids.as_slice() {
             [] => Cell::from("down").tone(Tone::Problem),
+            pids if part.stopped_nodes > 0 => {
+                let text = format!("{}; {} down", human::list(pids), part.stopped_nodes);
+                Cell::from(text).tone(Tone::Problem)
+            }
             pids => human::list(pids).into(),
         };
         vec![part.region.as_str().into(), part.kind.into(), part.name.as_str().into(), processes]

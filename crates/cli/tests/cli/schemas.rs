@@ -205,6 +205,7 @@ fn what_a_policy_would_change_and_what_of_a_lab_runs_is_as_recorded() {
     .unwrap();
     recorded("policy-apply", &json!(policy::applied(&outcome)));
     let row = |kind, name: &str, pids| antiphon_lab::cli::StatusRow {
+        stopped_nodes: 0,
         region: "eu".to_owned(),
         kind,
         name: name.to_owned(),

@@ -45,6 +45,7 @@ pub async fn add(
     let options = Options {
         gateways: options.gateways,
         nodes: options.nodes,
+        last_node_apart: true,
         ready,
         lifetime: Lifetime::Detachable,
         ..Options::new(&options.dir, &program)

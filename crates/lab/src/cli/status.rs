@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::manifest::{Manifest, ManifestError, RegionEntry};
 use crate::nats;
+use crate::node_config::{self, NodeFiles};
 use crate::running::{self, Running};
 
 /// The state of a lab's processes.
@@ -35,6 +36,9 @@ pub struct StatusRow {
     pub name: String,
     /// The ids of its processes. Empty if it does not run.
     pub pids: Vec<u32>,
+    /// The number of nodes that do not run.
+    #[serde(skip)]
+    pub stopped_nodes: usize,
 }
 
 /// The error when the state of a lab cannot be determined.
@@ -69,7 +73,7 @@ pub fn status(dir: &Path) -> Result<Status, StatusError> {
 impl Status {
     /// Returns true if all processes run.
     pub fn is_complete(&self) -> bool {
-        self.rows.iter().all(|row| !row.pids.is_empty())
+        self.rows.iter().all(|row| !row.pids.is_empty() && row.stopped_nodes == 0)
     }
 }
 
@@ -85,6 +89,7 @@ fn rows(dir: &Path, name: &str, region: &RegionEntry, running: &[Running]) -> Ve
         kind,
         name: what,
         pids: pids(uses),
+        stopped_nodes: 0,
     };
     let mut rows = Vec::new();
     for (index, url) in region.brokers.iter().enumerate() {
@@ -95,8 +100,13 @@ fn rows(dir: &Path, name: &str, region: &RegionEntry, running: &[Running]) -> Ve
         rows.push(row("gateway", gateway.clone(), &|used| used == entry.config));
     }
     if !region.nodes.is_empty() {
-        let nodes = folder.join("nodes");
-        rows.push(row("nodes", region.nodes.len().to_string(), &|used| used.starts_with(&nodes)));
+        let nodes = folder.join(node_config::FOLDER);
+        let configs = region.nodes.iter().map(|node| NodeFiles::of(&folder, node).config);
+        let stopped = configs.filter(|config| !running.iter().any(|process| process.uses(config)));
+        rows.push(StatusRow {
+            stopped_nodes: stopped.count(),
+            ..row("nodes", region.nodes.len().to_string(), &|used| used.starts_with(&nodes))
+        });
     }
     rows
 }

@@ -1,276 +1,210 @@
 //! The steps of the demonstration, in order.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, fs, time::Duration};
 
-use antiphon_output::CommandLine;
 use serde_json::Value;
-use tokio::time::Instant;
 
-use super::{DemoError, NODES, PATIENCE, Stage};
-use crate::{
-    Gateway, Options, Region,
-    lab::{List, add_region},
-    wait,
-};
+use super::{DemoError, HOME, NODES, Stage, say, shell::node_of};
+use crate::{Nodes, UpError, names, node_config::NodeFiles, relay::Relay, wait};
 
-/// Time between killing a gateway and the next ping.
-const PAUSE: Duration = Duration::from_secs(2);
-/// The region of the client.
-const HOME: &str = "eu";
-
-#[allow(clippy::print_stdout, reason = "the demonstration prints its results")]
-fn say(text: &str) {
-    println!("{text}");
-}
-
-fn title(stage: &mut Stage, text: &'static str) {
-    stage.step = text;
-    say(&format!("\n== {text}"));
-}
+/// The job of the README.
+const JOB: &str = "req puppet disable --job freeze";
+/// The region that is cut off.
+const FAR: &str = "us";
+/// The region that carries the detour.
+const THIRD: &str = "ap";
+/// The number of nodes in all three regions.
+const ALL_NODES: usize = 3 * NODES;
+/// The exit code of a command that has missed a region.
+const INCOMPLETE: i32 = 2;
+/// Longest time in which the fabric must notice a change.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(super) async fn tell(stage: &mut Stage) -> Result<(), DemoError> {
-    title(
-        stage,
-        "A fabric of three regions, each with a nats-server and two gateways, all with mutual TLS",
-    );
-    show(stage, &["regions", "--admin", &admin(stage)]).await?;
-    show(stage, &["topology", "--admin", &admin(stage)]).await?;
-    title(
-        stage,
-        "Antiphon's own Choria client, which knows only the broker in eu, pings all nodes",
-    );
-    show_ping(stage).await?;
-    title(stage, "A request to one node in another region");
-    directed(stage).await?;
-    title(stage, "The state of a package on all nodes (simulated, because this is a lab)");
-    fleet(stage, &["package", "status", "package=bash"], "ensure").await?;
-    title(stage, "Puppet is disabled on all nodes, with a reason, and enabled again");
-    fleet(stage, &["puppet", "disable", "message=risky change"], "enabled").await?;
-    fleet(stage, &["puppet", "status"], "disable_message").await?;
-    fleet(stage, &["puppet", "enable"], "enabled").await?;
-    title(stage, "The links between eu and us are cut");
-    cut(stage).await?;
-    title(stage, "The links are restored. A fourth region joins, and is removed while it runs");
-    join_and_remove(stage).await?;
-    title(stage, "Gateway us-1 is killed (kill -9). Two seconds later:");
-    kill(stage).await?;
-    title(stage, "The outcomes of all messages");
-    accounts(stage).await?;
-    say("\nAll processes have ended. To keep a fabric running: antiphon lab up --dir DIR");
+    introduce(stage).await?;
+    miss(stage).await?;
+    finish(stage).await?;
+    detour(stage).await?;
+    kill_gateway(stage).await?;
+    say("\nThe demo ends here, and leaves nothing behind. To try it by hand, see docs/try.md,");
+    say("or begin with: antiphon lab up --dir /tmp/lab");
     Ok(())
 }
 
-async fn show(stage: &Stage, arguments: &[&str]) -> Result<(), DemoError> {
-    let shown: Vec<&str> =
-        arguments.iter().copied().take_while(|argument| *argument != "--admin").collect();
-    say(&format!("$ {}", typed("antiphon", &shown)));
-    say(stage.antiphon(arguments).await?.trim_end());
+fn begin(stage: &mut Stage, title: &'static str) {
+    stage.step = title;
+    say(&format!("\n\n== {title}"));
+}
+
+async fn introduce(stage: &mut Stage) -> Result<(), DemoError> {
+    begin(stage, "Three data centres, one Choria client");
+    say("Choria runs commands on servers, its nodes. The regions eu, us and ap each have");
+    say("their own broker and ten simulated nodes. Two Antiphon gateways in each region");
+    say("join them. Your client knows only the broker in eu, and reaches all 30 nodes.");
+    // A job can miss only the nodes that the gateways know.
+    until(stage, "nodes", "the gateways do not list all nodes", |document| {
+        document.get("nodes").and_then(Value::as_array).is_some_and(|all| all.len() == ALL_NODES)
+    })
+    .await?;
+    ping(stage).await
+}
+
+async fn miss(stage: &mut Stage) -> Result<(), DemoError> {
+    begin(stage, "Region us is cut off, and one node in eu is down");
+    say("You disable Puppet everywhere, as a job named freeze.");
+    lines_to_far(stage).for_each(Relay::cut);
+    let node = last_node(stage).process_mut();
+    node.terminate();
+    node.end(PATIENCE).await;
+    until_hops(stage, "region us is still reached", |hops| hops.is_empty()).await?;
+    stage.shell.show(JOB, INCOMPLETE).await?;
+
+    let job = stage.shell.json("jobs show freeze").await?;
+    let is_only = |list: &str, first: &str, name: &str| {
+        let entries = job.pointer(list).and_then(Value::as_array);
+        matches!(entries.map(Vec::as_slice), Some([only]) if only.pointer(first).is_some_and(|found| found == name))
+    };
+    let down = names::node(HOME, NODES);
+    if !is_only("/nodes/missed", "", &down) || !is_only("/job/regions", "/region", FAR) {
+        return Err(DemoError::Failed(format!("the job does not wait for {down} and us: {job}")));
+    }
+    let acted = ALL_NODES - NODES - 1;
+    check_acted_once(stage, acted)?;
+    say(&format!(
+        "\n-> Exit code 2: {acted} nodes have acted, and the job has stored what is left."
+    ));
     Ok(())
 }
 
-async fn show_ping(stage: &Stage) -> Result<(), DemoError> {
-    let begun = Instant::now();
-    let answers = ping(stage).await?;
-    let took = begun.elapsed().as_millis();
-    say(&format!("$ antiphon ping    # in region {HOME}; took {took} ms"));
-    for (region, nodes) in by_region(&answers) {
-        say(&format!("  {region}: {nodes} of {NODES} nodes answered"));
-    }
-    complete(stage, &answers)
+async fn finish(stage: &mut Stage) -> Result<(), DemoError> {
+    begin(stage, "Both are back, and the same line finishes the job");
+    lines_to_far(stage).for_each(Relay::restore);
+    last_node(stage).start().await.map_err(UpError::from)?;
+    until(stage, "links", "the links to us stay down", |document| {
+        let links = document.get("links").and_then(Value::as_array);
+        links.is_some_and(|links| {
+            links.iter().all(|link| link.get("state").is_some_and(|state| state == "up"))
+        })
+    })
+    .await?;
+    until_answers(stage).await?;
+    stage.shell.show(JOB, 0).await?;
+    check_acted_once(stage, ALL_NODES)?;
+    let asked = NODES + 1;
+    say(&format!(
+        "\n-> Exit code 0: only the {asked} missing nodes were asked. The nodes' own logs show"
+    ));
+    say(&format!("   that each of the {ALL_NODES} has acted exactly once."));
+    Ok(())
 }
 
-/// Pings all nodes. Returns the nodes that answered, with the number of their answers.
-async fn ping(stage: &Stage) -> Result<BTreeMap<String, u32>, DemoError> {
-    let expect = (NODES * stage.regions).to_string();
-    let dir = stage.dir();
-    let arguments = ["ping", "--lab", &dir, "--region", HOME, "--expect", &expect, "-o", "json"];
-    let value = stage.json(&arguments).await?;
-    let mut answers = BTreeMap::new();
-    let replies = value.get("replies").and_then(Value::as_array);
-    for reply in replies.into_iter().flatten() {
-        let sender = reply.get("sender").and_then(Value::as_str).unwrap_or_default();
-        *answers.entry(sender.to_owned()).or_default() += 1;
-    }
-    Ok(answers)
+async fn detour(stage: &mut Stage) -> Result<(), DemoError> {
+    begin(stage, "Only the line between eu and us fails: messages take a detour");
+    stage.lab.link_relays(HOME, FAR).into_iter().for_each(Relay::cut);
+    until_hops(stage, "no other route to us was found", |hops| {
+        !hops.is_empty() && hops.iter().all(|hop| hop.starts_with(THIRD))
+    })
+    .await?;
+    stage.shell.show("routes", 0).await?;
+    ping(stage).await?;
+    say("\n-> The gateways of ap carry the messages to us, and all nodes answer.");
+    Ok(())
 }
 
-fn by_region(answers: &BTreeMap<String, u32>) -> BTreeMap<String, usize> {
-    let mut regions = BTreeMap::new();
-    for node in answers.keys() {
-        let region = node.split('.').nth(1).unwrap_or("?").to_owned();
-        *regions.entry(region).or_default() += 1;
-    }
-    regions
+async fn kill_gateway(stage: &mut Stage) -> Result<(), DemoError> {
+    begin(stage, "Gateway us-1 is killed as well (kill -9)");
+    stage.lab.gateway_mut("us-1").expect("the region has two gateways").process_mut().kill();
+    until(stage, "gateways --region us", "us-1 still has a route", |document| {
+        let gateways = document.get("gateways").and_then(Value::as_array).into_iter().flatten();
+        gateways.filter(|gateway| gateway.get("route").is_some_and(Value::is_object)).count() == 1
+    })
+    .await?;
+    ping(stage).await?;
+    say("\n-> The other gateway of us has taken over, and all nodes answer.");
+    Ok(())
 }
 
-/// Returns an error unless every node answered exactly once.
-fn complete(stage: &Stage, answers: &BTreeMap<String, u32>) -> Result<(), DemoError> {
-    let nodes = NODES * stage.regions;
-    let twice = answers.values().filter(|copies| **copies > 1).count();
-    if answers.len() == nodes && twice == 0 {
-        say(&format!("  all {nodes} nodes answered exactly once"));
+/// Shows a ping. Fails unless each node has answered exactly once.
+async fn ping(stage: &Stage) -> Result<(), DemoError> {
+    let output = stage.shell.show("ping", 0).await?;
+    let answers: Vec<&str> = output.lines().filter_map(node_of).collect();
+    let nodes = answers.iter().collect::<BTreeSet<_>>().len();
+    if nodes == ALL_NODES && answers.len() == ALL_NODES {
         return Ok(());
     }
-    let missing = nodes - answers.len();
-    Err(DemoError::Failed(format!(
-        "{missing} nodes did not answer, {twice} answered more than once"
-    )))
+    let answers = answers.len();
+    Err(DemoError::Failed(format!("{nodes} of {ALL_NODES} nodes have sent {answers} answers")))
 }
 
-async fn directed(stage: &Stage) -> Result<(), DemoError> {
-    let dir = stage.dir();
-    let node = "n1.us.example.net";
-    let arguments =
-        ["req", "rpcutil", "get_fact", "fact=region", "-I", node, "--lab", &dir, "--region", HOME];
-    say(&format!("$ antiphon req rpcutil get_fact fact=region -I {node}"));
-    let text = stage.antiphon(&arguments).await?;
-    text.lines().filter(|line| !line.trim().is_empty()).for_each(say);
-    Ok(())
-}
-
-/// Sends a request to all nodes, and shows how many nodes returned each value of one output.
-async fn fleet(stage: &Stage, request: &[&str], output: &str) -> Result<(), DemoError> {
-    let dir = stage.dir();
-    let place = ["--lab", &dir, "--region", HOME, "-o", "json"];
-    let arguments: Vec<&str> = ["req"].iter().chain(request).chain(&place).copied().collect();
-    let value = stage.json(&arguments).await?;
-    let replies = value.get("replies").and_then(Value::as_array);
-    let mut values: BTreeMap<String, usize> = BTreeMap::new();
-    for reply in replies.into_iter().flatten() {
-        let output_value =
-            reply.get("data").and_then(|data| data.get(output)).unwrap_or(&Value::Null);
-        *values.entry(output_value.to_string()).or_default() += 1;
-    }
-    say(&format!("$ {}", typed("antiphon req", request)));
-    for (output_value, nodes) in &values {
-        say(&format!("  {output}: {output_value} on {nodes} nodes"));
-    }
-    let all = NODES * stage.regions;
-    if values.values().sum::<usize>() == all && values.len() == 1 {
-        return Ok(());
-    }
-    Err(DemoError::Failed(format!("expected the same value from {all} nodes, found {values:?}")))
-}
-
-/// Returns a command as a user would type it.
-fn typed(command: &'static str, arguments: &[&str]) -> CommandLine {
-    arguments.iter().fold(CommandLine::new(command), CommandLine::value)
-}
-
-async fn cut(stage: &Stage) -> Result<(), DemoError> {
-    let relays = stage.lab.link_relays("eu", "us");
-    relays.iter().for_each(|relay| relay.cut());
-    let begun = Instant::now();
-    let hops = reroute(stage).await?;
-    say(&format!("  after {} ms, messages to us go through {hops}", begun.elapsed().as_millis()));
-    show(stage, &["routes", "us", "--admin", &admin(stage)]).await?;
-    let node = "mcollective.node.n1.us.example.net";
-    show(stage, &["explain", node, "--admin", &admin(stage)]).await?;
-    show_ping(stage).await?;
-    relays.iter().for_each(|relay| relay.restore());
-    Ok(())
-}
-
-/// Waits until the first gateway reaches region `us` through another region.
-async fn reroute(stage: &Stage) -> Result<String, DemoError> {
-    let admin = admin(stage);
-    let rerouted = wait::until(PATIENCE, async || {
-        let value = stage.json(&["regions", "--admin", &admin, "-o", "json"]).await.ok()?;
-        let regions = value.get("regions")?.as_array()?;
-        let is_us = |region: &&Value| region.get("region").is_some_and(|name| name == "us");
-        let us = regions.iter().find(is_us)?;
-        let hops = us.pointer("/route/next_hops")?.as_array()?;
-        let names: Vec<&str> = hops.iter().filter_map(Value::as_str).collect();
-        let around = !names.is_empty() && names.iter().all(|name| !name.starts_with("us"));
-        around.then(|| names.join(" or "))
-    });
-    rerouted.await.ok_or_else(|| DemoError::Failed("no other route to us was found".to_owned()))
-}
-
-async fn join_and_remove(stage: &mut Stage) -> Result<(), DemoError> {
-    let mut options = Options::new(stage.lab.dir(), &stage.program);
-    (options.nodes, options.ready) = (NODES, stage.ready.take());
-    let region = Box::pin(add_region(options, Arc::new(()))).await?;
-    let name = region.name();
-    say(&format!("$ antiphon region add {name}.request\n  confirmed by all gateways"));
-    stage.regions += 1;
-    show_ping(stage).await?;
-    // Answers that are on their way would be dropped with the region.
-    settled(stage).await?;
-    List::of(stage.lab.dir(), &stage.program).remove(name).await?;
-    say(&format!("$ antiphon region remove {name}\n  confirmed by all gateways"));
-    stage.regions -= 1;
-    show_ping(stage).await
-}
-
-async fn kill(stage: &mut Stage) -> Result<(), DemoError> {
-    // Wait for pending messages, because the killed gateway would lose them.
-    settled(stage).await?;
-    if let Some(gateway) = stage.lab.gateway_mut("us-1") {
-        gateway.process_mut().kill();
-    }
-    tokio::time::sleep(PAUSE).await;
-    show_ping(stage).await
-}
-
-/// The outcomes of messages, in the order in which they are shown.
-const WORDS: [&str; 5] = ["created", "delivered", "dropped", "in_doubt", "pending"];
-
-async fn accounts(stage: &Stage) -> Result<(), DemoError> {
-    let sums = settled(stage).await?;
-    let line: Vec<String> = WORDS
-        .iter()
-        .map(|word| format!("{} {}", sums.get(word).copied().unwrap_or(0), word.replace('_', " ")))
-        .collect();
-    say(&format!("  messages between regions: {}", line.join(", ")));
-    say("  (without the messages that us-1 created, because it was killed)");
-    Ok(())
-}
-
-/// Waits until no message is pending, and returns the totals of all gateways.
-async fn settled(stage: &Stage) -> Result<BTreeMap<&'static str, u64>, DemoError> {
-    let settled = wait::until(PATIENCE, async || {
-        let sums = sums(stage).await.ok()?;
-        (sums.get("pending") == Some(&0)).then_some(sums)
-    });
-    settled.await.ok_or_else(|| DemoError::Failed("some messages are still pending".to_owned()))
-}
-
-/// Returns the totals of all running gateways.
-async fn sums(stage: &Stage) -> Result<BTreeMap<&'static str, u64>, DemoError> {
-    let mut sums = BTreeMap::new();
-    for gateway in living(stage) {
-        let value = stage.json(&["collectives", "--admin", &gateway, "-o", "json"]).await?;
-        for word in WORDS {
-            *sums.entry(word).or_default() += sum(&value, word);
+/// Fails unless the nodes' audit logs show that `expected` nodes have run the job's action, and none
+/// of them twice.
+fn check_acted_once(stage: &Stage, expected: usize) -> Result<(), DemoError> {
+    let is_action = |line: &&str| {
+        let call = serde_json::from_str::<Value>(line).unwrap_or_default();
+        call.get("action").is_some_and(|action| action == "disable")
+    };
+    let mut acted = 0;
+    for region in stage.lab.regions() {
+        let folder = stage.lab.dir().join(region.name());
+        for node in region.nodes().iter().flat_map(Nodes::identities) {
+            // A node that has run no call has no log.
+            let log = fs::read_to_string(NodeFiles::of(&folder, node).audit).unwrap_or_default();
+            match log.lines().filter(is_action).count() {
+                times @ 2.. => {
+                    return Err(DemoError::Failed(format!("{node} has acted {times} times")));
+                }
+                times => acted += times,
+            }
         }
     }
-    Ok(sums)
-}
-
-/// Adds all numbers with this key, at any depth.
-fn sum(value: &Value, key: &str) -> u64 {
-    match value {
-        Value::Object(map) => map
-            .iter()
-            .map(|(name, inner)| match (name == key, inner) {
-                (true, Value::Number(number)) => number.as_u64().unwrap_or(0),
-                (true, Value::Object(reasons)) => reasons.values().filter_map(Value::as_u64).sum(),
-                (_, inner) => sum(inner, key),
-            })
-            .sum(),
-        Value::Array(list) => list.iter().map(|inner| sum(inner, key)).sum(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => 0,
+    if acted == expected {
+        return Ok(());
     }
+    Err(DemoError::Failed(format!("{acted} nodes have acted, expected {expected}")))
 }
 
-/// Returns the admin address of the first gateway in the client's region.
-fn admin(stage: &Stage) -> String {
-    let gateway = stage.lab.region(HOME).and_then(|region| region.gateways().first());
-    gateway.map(Gateway::admin).unwrap_or_default()
+/// Returns the relays of all links between the region [`FAR`] and the others.
+fn lines_to_far(stage: &Stage) -> impl Iterator<Item = &Relay> {
+    [HOME, THIRD].into_iter().flat_map(|other| stage.lab.link_relays(other, FAR))
 }
 
-fn living(stage: &Stage) -> Vec<String> {
-    let gateways = stage.lab.regions().iter().flat_map(Region::gateways);
-    gateways.filter(|gateway| gateway.process().pid().is_some()).map(Gateway::admin).collect()
+/// Returns the last node of the client's region, which has a process of its own.
+fn last_node(stage: &mut Stage) -> &mut Nodes {
+    let home = stage.lab.region_mut(HOME).and_then(|region| region.nodes_mut().last_mut());
+    home.expect("the client's region has nodes")
+}
+
+/// Waits until all nodes answer a ping.
+async fn until_answers(stage: &Stage) -> Result<(), DemoError> {
+    let line = format!("ping --expect {ALL_NODES}");
+    until(stage, &line, "some nodes do not answer", |document| {
+        document.get("replies").and_then(Value::as_array).is_some_and(|all| all.len() == ALL_NODES)
+    })
+    .await
+}
+
+/// Waits until the next hops towards the region [`FAR`] are as wanted.
+async fn until_hops(
+    stage: &Stage,
+    failure: &str,
+    wanted: fn(&[&str]) -> bool,
+) -> Result<(), DemoError> {
+    until(stage, "regions", failure, |document| {
+        let mut regions = document.get("regions").and_then(Value::as_array).into_iter().flatten();
+        let far = regions.find(|region| region.get("region").is_some_and(|name| name == FAR));
+        let hops = far.and_then(|region| region.pointer("/route/next_hops")?.as_array());
+        wanted(&hops.into_iter().flatten().filter_map(Value::as_str).collect::<Vec<_>>())
+    })
+    .await
+}
+
+/// Repeats a command, without showing it, until its JSON document is as wanted.
+async fn until(
+    stage: &Stage,
+    line: &str,
+    failure: &str,
+    wanted: impl Fn(&Value) -> bool,
+) -> Result<(), DemoError> {
+    let found = wait::until(PATIENCE, async || stage.shell.json(line).await.ok().filter(&wanted));
+    found.await.map(drop).ok_or_else(|| DemoError::Failed(failure.to_owned()))
 }

@@ -43,11 +43,6 @@ impl Files {
     pub(super) fn modules(&self) -> Result<PathBuf, UpError> {
         make(self.dir.join("modules"))
     }
-
-    /// Returns the folder for a region's nodes. Creates it if it is missing.
-    pub(super) fn nodes(&self, region: &str) -> Result<PathBuf, UpError> {
-        make(self.dir.join(region).join("nodes"))
-    }
 }
 
 fn make(folder: PathBuf) -> Result<PathBuf, UpError> {

@@ -29,6 +29,10 @@ pub struct Options {
     /// Number of nodes with protocol v2 in each region, with the same maximum. Their numbers follow
     /// those of the v1 nodes.
     pub v2_nodes: usize,
+    /// True if the last node of each region has a process of its own, so that it can be stopped alone.
+    pub last_node_apart: bool,
+    /// True if each node keeps an audit log of the calls that it runs.
+    pub node_audit: bool,
     /// Number of servers in each region's broker, at least one.
     pub brokers: usize,
     /// True if each region has its own CA and issuer, which the nodes of other regions do not
@@ -87,6 +91,8 @@ impl Options {
             gateways: 2,
             nodes: 10,
             v2_nodes: 0,
+            last_node_apart: false,
+            node_audit: false,
             brokers: 1,
             own_cas: false,
             names_regions: true,

@@ -1,5 +1,6 @@
 //! The processes of one region.
 
+use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -123,12 +124,7 @@ impl Gateway {
 
     /// Waits until `/readyz` answers with status 200.
     pub async fn ready(&mut self) -> Result<(), ProcessError> {
-        let address = self.http;
-        let ready = async || {
-            let answer = http::get(address, "/readyz").await?;
-            (answer.status == 200).then_some(())
-        };
-        self.process.ready(GATEWAY_LIMIT, "is not ready", ready).await
+        wait_for_gateway(&mut self.process, self.http).await
     }
 
     /// Returns the name of the gateway.
@@ -170,14 +166,39 @@ impl Gateway {
         GatewayEntry {
             config: self.config.clone(),
             admin: self.admin(),
-            http: self.http.to_string(),
+            http: self.http,
             link: format!("localhost:{}", self.link.port()),
             pid: self.process.pid().unwrap_or(0),
         }
     }
 }
 
+/// Waits until the gateway's `/readyz` at this address answers with status 200.
+pub(super) async fn wait_for_gateway(
+    process: &mut Process,
+    address: SocketAddr,
+) -> Result<(), ProcessError> {
+    let ready = async || {
+        let answer = http::get(address, "/readyz").await?;
+        (answer.status == 200).then_some(())
+    };
+    process.ready(GATEWAY_LIMIT, "is not ready", ready).await
+}
+
 impl Nodes {
+    /// Starts the nodes again and waits until they are connected. Does not start them if they are
+    /// running.
+    pub async fn start(&mut self) -> Result<(), ProcessError> {
+        if !self.process.is_running() {
+            // The files of the earlier process would show the nodes as connected.
+            for file in &self.status_files {
+                fs::remove_file(file).ok();
+            }
+            self.process.start()?;
+        }
+        self.ready().await
+    }
+
     /// Waits until all nodes are connected. Each node creates its status file when it connects.
     pub async fn ready(&mut self) -> Result<(), ProcessError> {
         let files = &self.status_files;

@@ -1,11 +1,13 @@
 //! Starts a lab in stages.
 
+pub(crate) mod again;
 mod gateways;
 pub(crate) mod join;
 mod nodes;
 mod vouch;
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -41,6 +43,8 @@ pub(super) async fn up(options: &Options, progress: Arc<dyn Progress>) -> Result
     let files = Files::create(&options.dir)?;
     refuse_second(&files)?;
     let dir = files.dir().to_owned();
+    // The file of an earlier lab would make a second `lab up` restart the processes of that lab.
+    fs::remove_file(Manifest::file(&dir)).ok();
     let sockets = Sockets::create(&dir).map_err(|source| UpError::write(&dir, source))?;
     let plan = keys::Plan::of(options);
     let keys = make_keys(&plan, &files, Arc::clone(&progress)).await?;
@@ -54,7 +58,7 @@ pub(super) async fn up(options: &Options, progress: Arc<dyn Progress>) -> Result
     let keys = Arc::clone(&regions.first().expect("a lab has a region").keys);
     let lab = Lab { dir, keys, regions, relays, sockets };
     if let Some(ready) = &options.ready {
-        start.wait_until_ready(ready, &lab.manifest()).await?;
+        wait_until_ready(ready, &lab.manifest(), &*start.progress).await?;
     }
     lab.manifest().write(&lab.dir).map_err(|source| UpError::write(&lab.dir, source))?;
     start.progress.end();
@@ -117,19 +121,23 @@ impl Start<'_> {
         }
         Ok(())
     }
+}
 
-    async fn wait_until_ready(&self, ready: &ReadyCheck, lab: &Manifest) -> Result<(), UpError> {
-        self.progress.begin("Waiting until all regions see each other", 1);
-        let missing = Mutex::new(String::new());
-        let agreed = wait::until(READY_LIMIT, async || match ready(lab.clone()).await {
-            Ok(()) => Some(()),
-            Err(reason) => {
-                *missing.lock().unwrap_or_else(PoisonError::into_inner) = reason;
-                None
-            }
-        });
-        let agreed = agreed.await;
-        let missing = missing.into_inner().unwrap_or_else(PoisonError::into_inner);
-        agreed.ok_or(UpError::NotWhole { limit: READY_LIMIT, missing })
-    }
+async fn wait_until_ready(
+    ready: &ReadyCheck,
+    lab: &Manifest,
+    progress: &dyn Progress,
+) -> Result<(), UpError> {
+    progress.begin("Waiting until all regions see each other", 1);
+    let missing = Mutex::new(String::new());
+    let agreed = wait::until(READY_LIMIT, async || match ready(lab.clone()).await {
+        Ok(()) => Some(()),
+        Err(reason) => {
+            *missing.lock().unwrap_or_else(PoisonError::into_inner) = reason;
+            None
+        }
+    });
+    let agreed = agreed.await;
+    let missing = missing.into_inner().unwrap_or_else(PoisonError::into_inner);
+    agreed.ok_or(UpError::NotWhole { limit: READY_LIMIT, missing })
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::NatsError;
 use super::config::{Config, Ports};
-use crate::process::{Process, ProcessError};
+use crate::process::{Lifetime, Process, ProcessError};
 
 /// Longest time in which a server must start on a busy machine.
 const READY_LIMIT: Duration = Duration::from_secs(30);
@@ -29,16 +29,9 @@ impl Server {
         let (name, file) = (config.name(), config.file());
         fs::write(&file, config.text())
             .map_err(|source| NatsError::Write { path: file.clone(), source })?;
-        let log = config.options.folder.join(format!("{name}.log"));
-        let arguments = vec!["-c".into(), file.clone().into_os_string()];
-        let process = Process::new(&name, &config.options.program, arguments, &log);
-        let mut server = Self {
-            name,
-            config: file,
-            ports: config.ports,
-            process: process.with_lifetime(config.options.lifetime),
-            earlier_starts: times_listening(&log),
-        };
+        let process = process(&config.options.program, &file, config.options.lifetime);
+        let earlier_starts = times_listening(process.log());
+        let mut server = Self { name, config: file, ports: config.ports, process, earlier_starts };
         server.process.start()?;
         Ok(server)
     }
@@ -53,13 +46,9 @@ impl Server {
         self.ready().await
     }
 
-    /// Waits until the server logs that it accepts connections. A trial connection would not do:
-    /// another server might answer on the port, and one with `handshake_first` sends no greeting.
+    /// Waits until the server accepts connections.
     pub(super) async fn ready(&mut self) -> Result<(), ProcessError> {
-        let log = self.process.log().to_owned();
-        let earlier = self.earlier_starts;
-        let listens = async || (times_listening(&log) > earlier).then_some(());
-        self.process.ready(READY_LIMIT, "does not accept connections", listens).await
+        wait_until_listening(&mut self.process, self.earlier_starts).await
     }
 
     /// Returns the name of the server, which it also sends to clients.
@@ -96,6 +85,33 @@ impl Server {
     pub fn process_mut(&mut self) -> &mut Process {
         &mut self.process
     }
+}
+
+/// Starts a server with an existing configuration file, and waits until it accepts connections.
+pub(crate) async fn start_again(config: &Path, lifetime: Lifetime) -> Result<Process, NatsError> {
+    let mut process = process(&super::find()?, config, lifetime);
+    let earlier_starts = times_listening(process.log());
+    process.start()?;
+    wait_until_listening(&mut process, earlier_starts).await?;
+    Ok(process)
+}
+
+/// Returns the process of a server, which is named like its configuration file.
+fn process(program: &Path, config: &Path, lifetime: Lifetime) -> Process {
+    let name = config.file_stem().unwrap_or_default().to_string_lossy();
+    let arguments = vec!["-c".into(), config.into()];
+    Process::new(&name, program, arguments, &config.with_extension("log")).with_lifetime(lifetime)
+}
+
+/// Waits until the server logs that it accepts connections. A trial connection would not do:
+/// another server might answer on the port, and one with `handshake_first` sends no greeting.
+async fn wait_until_listening(
+    process: &mut Process,
+    earlier_starts: usize,
+) -> Result<(), ProcessError> {
+    let log = process.log().to_owned();
+    let listens = async || (times_listening(&log) > earlier_starts).then_some(());
+    process.ready(READY_LIMIT, "does not accept connections", listens).await
 }
 
 /// Returns the number of times that a server has begun to listen, by its log.

@@ -11,7 +11,7 @@ use toml::Table;
 use super::Start;
 use crate::config_file::{merge, table};
 use crate::lab::relays::{Place, Relays};
-use crate::lab::{Gateway, Region, Relayed, UpError};
+use crate::lab::{Gateway, Region, Relayed, UpError, processes};
 use crate::names;
 use crate::ports::{self, ATTEMPTS};
 use crate::process::Process;
@@ -141,12 +141,8 @@ impl Start<'_> {
     fn spawn_gateway(&self, config: &Path, place: &Place) -> Result<Process, UpError> {
         // An earlier gateway of this name may have left a list of regions with other keys.
         fs::remove_file(config.with_extension("regions")).ok();
-        let arguments = vec!["gateway".into(), "run".into(), "--config".into(), config.into()];
-        let log = config.with_extension("log");
-        let name = format!("gateway {}", place.gateway);
-        let mut process = Process::new(&name, &self.options.program, arguments, &log)
-            .with_variable("STATE_DIRECTORY", self.files.region(&place.region)?)
-            .with_lifetime(self.options.lifetime);
+        let folder = self.files.region(&place.region)?;
+        let mut process = processes::gateway(self.options, &folder, &place.gateway);
         process.start()?;
         Ok(process)
     }

@@ -3,16 +3,16 @@
 use std::fs;
 use std::sync::Arc;
 
-use super::{Start, make_keys};
+use super::{Start, make_keys, wait_until_ready};
 use crate::lab::files::Files;
 use crate::lab::keys::Plan;
 use crate::lab::list::{List, any_gateway, vouch_for_listed};
 use crate::lab::relays::{Place, Relays};
 use crate::lab::{Options, Region, UpError};
 use crate::manifest::Manifest;
-use crate::names;
 use crate::pki::TokenFiles;
 use crate::progress::Progress;
+use crate::{names, node_config};
 
 /// Starts a region with the next free name, admits it to the lab in [`Options::dir`], and adds it to
 /// `lab.json`. It has its own CA if the other regions do.
@@ -39,7 +39,7 @@ pub(crate) async fn add_region(
         vouch_for_listed(&mut options.gateway_settings);
     }
     // An earlier region of this name has left the status files of its nodes.
-    fs::remove_dir_all(files.nodes(&name)?).ok();
+    fs::remove_dir_all(files.region(&name)?.join(node_config::FOLDER)).ok();
 
     let user = TokenFiles { token: lab.client.token.clone(), seed: lab.client.seed.clone() };
     let mut plan = Plan::of(&options);
@@ -74,7 +74,7 @@ impl Start<'_> {
         let region = regions.pop().expect("one region was started");
         lab.regions.insert(region.name.clone(), region.entry());
         if let Some(ready) = &self.options.ready {
-            self.wait_until_ready(ready, &lab).await?;
+            wait_until_ready(ready, &lab, &*self.progress).await?;
         }
         let dir = self.files.dir();
         lab.write(dir).map_err(|source| UpError::write(dir, source))?;

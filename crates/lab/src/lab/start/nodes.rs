@@ -1,16 +1,9 @@
 //! Starts the nodes of all regions.
 
-use std::ffi::OsString;
-
 use super::Start;
-use crate::lab::{Nodes, Region, UpError};
+use crate::lab::{Nodes, Region, UpError, processes};
 use crate::names;
 use crate::node_config::{Node, Protocol};
-use crate::process::Process;
-
-/// Number of nodes in one process. The command line contains an option for each node, which limits
-/// the number. More processes would need more memory.
-const NODES_PER_PROCESS: usize = 250;
 
 impl Start<'_> {
     /// Starts all nodes and waits until they are connected.
@@ -18,7 +11,7 @@ impl Start<'_> {
         self.progress.begin("Starting nodes", self.options.all_nodes() * regions.len());
         for region in regions.iter_mut() {
             let numbers: Vec<usize> = (1..=self.options.all_nodes()).collect();
-            for (index, numbers) in numbers.chunks(NODES_PER_PROCESS).enumerate() {
+            for (index, numbers) in processes::groups(self.options, &numbers).iter().enumerate() {
                 region.nodes.push(self.spawn(region, index + 1, numbers)?);
             }
         }
@@ -32,10 +25,9 @@ impl Start<'_> {
     }
 
     fn spawn(&self, region: &Region, group: usize, numbers: &[usize]) -> Result<Nodes, UpError> {
-        let (folder, modules) = (self.files.nodes(&region.name)?, self.files.modules()?);
+        let (folder, modules) = (self.files.region(&region.name)?, self.files.modules()?);
         let servers = region.broker.urls();
-        let mut arguments: Vec<OsString> = vec!["node".into(), "run".into()];
-        let (mut identities, mut status_files) = (Vec::new(), Vec::new());
+        let mut identities = Vec::new();
         for &number in numbers {
             let identity = names::node(&region.name, number);
             let tls = self.keys(&region.name).pki.files(&identity);
@@ -48,18 +40,14 @@ impl Start<'_> {
                 tls: &tls,
                 modules: &modules,
                 protocol: &protocol,
+                audit: self.options.node_audit,
             };
-            let files = node.write(&folder).map_err(|source| UpError::write(&folder, source))?;
-            arguments.extend(["--config".into(), files.config.into_os_string()]);
-            status_files.push(files.status);
+            node.write(&folder).map_err(|source| UpError::write(&folder, source))?;
             identities.push(identity);
         }
-        let name = format!("nodes {} of {}", group, region.name);
-        let log = folder.with_file_name(format!("nodes-{group}.log"));
-        let mut process = Process::new(&name, &self.options.program, arguments, &log)
-            .with_lifetime(self.options.lifetime);
-        process.start()?;
-        Ok(Nodes { identities, status_files, process })
+        let mut nodes = processes::nodes(self.options, &folder, group, identities);
+        nodes.process.start()?;
+        Ok(nodes)
     }
 
     /// Returns the protocol of a node. Nodes with protocol v2 have the highest numbers.
