@@ -44,6 +44,8 @@ pub enum Room {
     Always,
     /// The column is shown if the terminal is wide enough to show it without wrapping others.
     IfWide,
+    /// The column is shown if the terminal is wide enough to show it without breaking words.
+    IfWordsFit,
 }
 
 /// One cell.
@@ -130,6 +132,12 @@ impl Column {
     #[must_use]
     pub const fn if_wide(self) -> Self {
         Self { room: Room::IfWide, ..self }
+    }
+
+    /// Makes the column optional: it is shown only if no word of the table has to be broken for it.
+    #[must_use]
+    pub const fn if_words_fit(self) -> Self {
+        Self { room: Room::IfWordsFit, ..self }
     }
 
     /// Limits the width of the column. Longer texts are wrapped, so that they leave room for other

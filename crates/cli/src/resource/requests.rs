@@ -27,14 +27,14 @@ const ID_SHOWN: usize = 10;
 #[must_use]
 pub fn rows(requests: &[Merged], now: Duration) -> Table {
     let columns = vec![
-        Column::numbers("AGO"),
+        Column::numbers("AGO").if_words_fit(),
         Column::words("REQUEST"),
         Column::words("CALLER").at_most(24),
-        Column::words("FROM"),
+        Column::words("FROM").if_words_fit(),
         Column::words("WHAT").at_most(26),
-        Column::words("NODES").at_most(26),
-        Column::words("REGIONS").at_most(20),
-        Column::numbers("ANSWERS"),
+        Column::words("NODES").at_most(26).if_words_fit(),
+        Column::words("REGIONS").at_most(20).if_words_fit(),
+        Column::numbers("ANSWERS").if_words_fit(),
         Column::words("PROBLEMS"),
         Column::words("ANSWERS FROM").if_wide(),
         Column::words("SUBJECT").if_wide(),

@@ -79,10 +79,11 @@ impl Args {
     async fn follow(&self) -> Result<Exit, Failure> {
         let mut gateway = self.admin.connect().await?;
         let mut after = 0;
+        let mut header = String::new();
         loop {
             let answer = gateway.requests(&self.wanted(after)).await?;
             if !answer.content.requests.is_empty() {
-                self.show_changes(&answer, after == 0)?;
+                self.show_changes(&answer, &mut header)?;
             }
             after = answer.content.version;
             tokio::select! {
@@ -96,9 +97,13 @@ impl Args {
         RequestsQuery { request: self.request.clone(), after, limit: self.limit }
     }
 
-    /// Prints the changed requests. A table has the latest last, and a header only the first time.
-    /// A JSON document is on one line.
-    fn show_changes(&self, answer: &Answer<RequestsView>, first: bool) -> Result<(), Failure> {
+    /// Prints the changed requests. A table has the latest last, and a header only if its columns
+    /// are not those of `header`, the last one printed. A JSON document is on one line.
+    fn show_changes(
+        &self,
+        answer: &Answer<RequestsView>,
+        header: &mut String,
+    ) -> Result<(), Failure> {
         if let Some(format) = self.output.of_document() {
             return Ok(format.show_next(&requests::document(answer))?);
         }
@@ -106,7 +111,9 @@ impl Args {
         let mut table = requests::rows(&merged, answer.at);
         table.rows.reverse();
         let drawn = render::table(&table, self.output.screen());
-        let skipped = if first { 0 } else { 1 };
+        let own = drawn.lines().next().unwrap_or_default();
+        let skipped = usize::from(own.split_whitespace().eq(header.split_whitespace()));
+        own.clone_into(header);
         let lines = drawn.lines().skip(skipped).map(|line| format!("{line}\n"));
         Ok(print(&lines.collect::<String>())?)
     }
