@@ -4,8 +4,10 @@ mod examples;
 mod except;
 pub mod exit_codes;
 mod groups;
+mod headings;
 mod job;
 mod missing;
+mod slips;
 
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
@@ -34,9 +36,11 @@ use crate::{
 /// The parsed command line.
 #[derive(Debug, Parser)]
 #[command(name = "antiphon", version, max_term_width = 100)]
-#[command(about = "Joins regional Choria/NATS broker clusters into one fabric")]
-#[command(after_help = "antiphon COMMAND --help shows the options of a command, with examples.\n\
-    The manual begins at docs/README.md, in /usr/share/doc/antiphon or in the source tree.")]
+#[command(about = "Joins Choria data centres, and lets you finish jobs that have missed nodes")]
+#[command(
+    after_long_help = "antiphon COMMAND --help shows the options of a command, with examples.\n\
+    The manual begins at docs/README.md, in /usr/share/doc/antiphon or a checkout."
+)]
 #[command(subcommand_required = true, arg_required_else_help = true)]
 #[command(mut_subcommands = missing::add, mut_subcommands = except::add)]
 #[command(mut_subcommands = job::add)]
@@ -79,7 +83,11 @@ impl Cli {
         if let Some(context) = context {
             command = context.set_defaults(command);
         }
-        let mut matches = command.try_get_matches_from_mut(typed)?;
+        let typed: Vec<OsString> = typed.into_iter().map(Into::into).collect();
+        let first = typed.get(1).map(|word| word.to_string_lossy()).unwrap_or_default();
+        let mut matches = command
+            .try_get_matches_from_mut(&typed)
+            .map_err(|error| slips::advise(error, &first))?;
         if let Some(error) = wrong.filter(|_| context::is_wanted(&matches)) {
             let text = with_sources(&error);
             return Err(clap::Error::raw(ErrorKind::InvalidValue, text + "\n"));
@@ -95,10 +103,11 @@ impl Cli {
     }
 }
 
-/// Returns the complete command, with subcommands in groups, and with exit codes and examples at
-/// the end of each help text.
+/// Returns the complete command, with subcommands and options in groups, and with exit codes and
+/// examples at the end of each help text.
 pub fn command() -> clap::Command {
-    groups::lead(examples::append(exit_codes::add(Cli::command())))
+    let command = Cli::command().mut_subcommands(headings::arrange);
+    groups::lead(examples::append(exit_codes::add(command)))
 }
 
 /// The subcommands.
@@ -182,7 +191,7 @@ pub enum Command {
     Ping(PingArgs),
     /// Find nodes by identity, class or fact
     Find(FindArgs),
-    /// Send a request to an agent on nodes
+    /// Run an action on nodes; with --job, finish it later
     Req(ReqArgs),
     /// Show the values of a fact, and how many nodes have each
     Facts(FactsArgs),

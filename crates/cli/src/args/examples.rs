@@ -10,16 +10,19 @@ type Example = (&'static str, &'static str);
 /// The longest command line whose comment is aligned with the others.
 const ALIGNED_MAX: usize = 52;
 
+/// The most examples in the short help.
+const SHORT_MAX: usize = 3;
+
 /// The examples in the help of `antiphon` itself.
 const FIRST: &[Example] = &[
-    ("antiphon lab demo", "a fabric of three regions on this machine"),
-    ("antiphon status", "the state of this machine's gateway"),
-    ("antiphon ping", "which nodes answer, in every region"),
+    ("antiphon lab demo", "three regions on this machine"),
+    ("antiphon config new --install --region eu --peer us=broker.us.example.net", ""),
+    ("antiphon req puppet disable --job freeze", "repeat until it exits with 0"),
 ];
 
 /// The examples of all subcommands. The first words of a line decide to which command it belongs.
 const EXAMPLES: &[Example] = &[
-    ("antiphon lab up --dir /tmp/lab", "three regions"),
+    ("antiphon lab up --dir /tmp/lab", "starts or restarts"),
     ("antiphon lab up --dir /tmp/lab --regions 2 --nodes 3", "a small one"),
     ("antiphon lab add --dir /tmp/lab", "one more region joins"),
     ("antiphon lab remove sa --dir /tmp/lab", "and is removed"),
@@ -211,10 +214,17 @@ fn end_with(command: Command, examples: &[Example]) -> Command {
     if examples.is_empty() {
         return command;
     }
-    let before = command.get_after_help().map(|text| format!("{}\n\n", text.ansi()));
     let header = *command.get_styles().get_header();
-    let text = format!("{header}Examples:{header:#}{}", lines(examples));
-    command.after_help(before.unwrap_or_default() + &text)
+    let section = |examples: &[Example]| format!("{header}Examples:{header:#}{}", lines(examples));
+    let short = section(examples.get(..SHORT_MAX).unwrap_or(examples));
+    let before = command.get_after_long_help().map(|text| format!("{}\n\n", text.ansi()));
+    let long = before.unwrap_or_default() + &section(examples);
+    // Any long text makes clap spread the options of `--help` over more lines.
+    if long == short {
+        command.after_help(short)
+    } else {
+        command.after_help(short).after_long_help(long)
+    }
 }
 
 /// Formats each example on a line of its own. Its purpose follows as a shell comment, so that the

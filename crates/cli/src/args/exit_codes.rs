@@ -171,11 +171,11 @@ pub const SPECIFIC: &[ExitCodes] = &[
     },
 ];
 
-/// Puts the exit codes into the help of `antiphon`, and of each command that has its own.
+/// Puts the exit codes into the long help of `antiphon`, and of each command that has its own.
 pub(super) fn add(command: Command) -> Command {
-    let rest = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let rest = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
     let text = format!("{}\n\n{rest}", section(&command, GENERAL));
-    within(command.after_help(text), "")
+    within(command.after_long_help(text), "")
 }
 
 fn within(command: Command, typed: &str) -> Command {
@@ -185,7 +185,7 @@ fn within(command: Command, typed: &str) -> Command {
         match SPECIFIC.iter().find(|codes| codes.commands.contains(&typed.as_str())) {
             Some(codes) => {
                 let text = section(&inner, codes.meanings);
-                inner.after_help(text)
+                inner.after_long_help(text)
             }
             None => inner,
         }

@@ -20,7 +20,7 @@ use crate::{
 /// The subcommands of `antiphon config`.
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Create the configuration of a gateway
+    /// Install or configure a gateway, and add or remove regions
     New(Box<installer::Args>),
     /// Check gateway configurations, and report every problem at once
     Check {

@@ -5,8 +5,6 @@ use std::{
     process::{Command, Output},
 };
 
-use clap::CommandFactory;
-
 fn antiphon(args: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_antiphon"));
     command.args(args).env_remove("ANTIPHON_ADMIN").output().expect("the command starts")
@@ -26,12 +24,13 @@ fn stderr(output: &Output) -> &str {
 
 #[test]
 fn the_command_line_is_consistent() {
-    antiphon_cli::args::Cli::command().debug_assert();
+    antiphon_cli::args::command().debug_assert();
 }
 
 /// Returns this command and all its subcommands, each with the text after the options in its help.
 fn helps(command: &clap::Command, typed: &str) -> Vec<(String, String)> {
-    let after = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let after = command.get_after_long_help().or(command.get_after_help());
+    let after = after.map(ToString::to_string).unwrap_or_default();
     let mut all = vec![(typed.to_owned(), after)];
     for inner in command.get_subcommands().filter(|inner| !inner.is_hide_set()) {
         all.append(&mut helps(inner, &format!("{typed} {}", inner.get_name())));
@@ -68,10 +67,57 @@ fn help_leads_from_a_first_fabric_to_everything_else() {
     let help = antiphon(&["--help"]);
     let is_heading = |line: &&str| line.ends_with(':') && !line.starts_with(' ');
     let groups: Vec<&str> = stdout(&help).lines().filter(is_heading).collect();
-    assert_eq!(groups[..2], ["Join two data centres:", "Start here:"], "{}", stdout(&help));
+    assert_eq!(groups[..2], ["Start here:", "Join two data centres:"], "{}", stdout(&help));
     assert_eq!(groups.last(), Some(&"Examples:"));
-    let first = stdout(&help).lines().skip_while(|line| *line != "Start here:").nth(1);
-    assert!(first.is_some_and(|line| line.trim_start().starts_with("lab demo")), "{first:?}");
+    let first = stdout(&help).lines().skip_while(|line| *line != "Start here:").skip(1);
+    let first: Vec<_> = first.map_while(|line| line.trim_start().split_once("  ")).collect();
+    let names: Vec<&str> = first.iter().map(|(name, _)| *name).collect();
+    assert_eq!(names, ["lab demo", "config new", "check", "ping", "req", "jobs"]);
+}
+
+#[test]
+fn short_help_of_the_client_fits_one_screen() {
+    let clients = ["ping", "find", "req", "facts", "tasks", "playbook", "jobs"];
+    let mut long = Vec::new();
+    for (typed, _) in helps(&antiphon_cli::args::command(), "antiphon") {
+        let words: Vec<&str> = typed.split(' ').skip(1).collect();
+        if words.first().is_none_or(|first| clients.contains(first)) {
+            let mut command = Command::new(env!("CARGO_BIN_EXE_antiphon"));
+            let help = command.args(words).arg("-h").env("COLUMNS", "80").output().unwrap();
+            let lines = || stdout(&help).lines();
+            if lines().count() > 24 || lines().any(|line| line.chars().count() > 80) {
+                long.push(stdout(&help).to_owned());
+            }
+        }
+    }
+    assert!(long.is_empty(), "give options a heading in args/headings.rs:\n{}", long.join("\n"));
+}
+
+#[test]
+fn options_of_a_request_begin_with_the_job_and_end_with_labs() {
+    let help = antiphon(&["req", "--help"]);
+    let options = stdout(&help).lines().map(str::trim).filter(|line| line.starts_with("--"));
+    let options: Vec<&str> = options.filter_map(|line| line.split(' ').next()).collect();
+    assert_eq!(options.first(), Some(&"--job"));
+    assert!(options.ends_with(&["--lab", "--region", "--protocol"]), "{options:?}");
+    assert!(stdout(&help).contains("\nLabs:\n") && stdout(&help).contains("\nExit codes:\n"));
+}
+
+#[test]
+fn slips_are_answered_with_their_cure() {
+    for (line, cure) in [
+        ("discover -C web", "'antiphon find'"),
+        ("rpc rpcutil ping", "'antiphon req'"),
+        ("jobs list", "leave out 'list'"),
+        ("regions list", "leave out 'list'"),
+        ("req rpcutil ping --table", "'-o json'"),
+        ("req rpcutil ping --filter-replies=ok()", "'--display ok'"),
+    ] {
+        let wrong = antiphon(&line.split(' ').collect::<Vec<_>>());
+        assert_eq!((code(&wrong), stdout(&wrong)), (64, ""), "{line}");
+        let message = stderr(&wrong);
+        assert!(message.contains(cure) && !message.contains("similar"), "{line}: {message}");
+    }
 }
 
 #[test]
