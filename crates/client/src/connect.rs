@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::client::Client;
 use crate::config::{Profile, Security, TlsFiles};
-use crate::connection::{Connection, ConnectionError};
+use crate::connection::{Connection, ConnectionError, Rejection};
 use crate::signer::{Signer, SignerError};
 
 /// Limit on the replies that have arrived and are not decoded yet, in bytes. Further ones wait at the broker.
@@ -57,6 +57,30 @@ pub enum ConnectError {
         /// The failure of the connection.
         source: Box<ConnectionError>,
     },
+    /// The broker does not trust the CA of the client's certificate.
+    #[error(
+        "{broker} does not trust the CA of the certificate {}; use a certificate from that \
+         broker's CA, or connect to a broker of the region that issued this one",
+        path.display()
+    )]
+    ClientCa {
+        /// The broker's URL.
+        broker: String,
+        /// The certificate's file.
+        path: PathBuf,
+    },
+    /// The client does not trust the CA of the broker's certificate.
+    #[error(
+        "the certificate of {broker} is not from a CA in {}; use the CA file and a certificate \
+         of that broker's region, or connect to a broker of your own region",
+        path.display()
+    )]
+    BrokerCa {
+        /// The broker's URL.
+        broker: String,
+        /// The client's CA file.
+        path: PathBuf,
+    },
 }
 
 /// Reads the caller's keys and connects to a broker. Also accepts a
@@ -80,8 +104,27 @@ pub async fn connect(
     let servers: Vec<_> = srv.chain(config.brokers.iter().cloned()).collect();
     let connection =
         Connection::establish(broker.commands, broker.events, &servers, config.connect_timeout);
-    let connection = connection.await.map_err(|error| with_defect(error, config.tls.as_ref()))?;
+    let connection = connection.await.map_err(|error| explained(error, config.tls.as_ref()))?;
     Ok(Client::new(profile, signer, connection.with_readers(broker.readers), stop))
+}
+
+/// Names the file to correct, if a certificate explains the failure.
+fn explained(error: ConnectionError, tls: Option<&TlsFiles>) -> ConnectError {
+    tls.and_then(|files| other_ca(&error, files)).unwrap_or_else(|| with_defect(error, tls))
+}
+
+/// Returns the error for a client and a broker with different CAs, if the failure shows that.
+fn other_ca(error: &ConnectionError, files: &TlsFiles) -> Option<ConnectError> {
+    let ConnectionError::Rejected { server, reason } = error else { return None };
+    let broker = server.clone();
+    match Rejection::of(reason)? {
+        Rejection::ClientCa => {
+            let (certificate, _) = files.own.as_ref()?;
+            Some(ConnectError::ClientCa { broker, path: certificate.clone() })
+        }
+        Rejection::BrokerCa => Some(ConnectError::BrokerCa { broker, path: files.ca.clone() }),
+        Rejection::Other => None,
+    }
 }
 
 /// Adds the defect of our certificate to a failure, because a broker reports only "bad certificate".

@@ -1,6 +1,7 @@
 //! A broker connection for a client, which subscribes, publishes and receives.
 
 mod arrivals;
+mod rejection;
 mod shared;
 
 use std::collections::VecDeque;
@@ -18,6 +19,8 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
 use crate::regions;
+use rejection::Attempts;
+pub(crate) use rejection::Rejection;
 
 /// A subject beside that of a client's question to gateways, to which no gateway subscribes.
 pub(crate) const UNUSED_SUBJECT: &str = "antiphon.broadcast.service.unused";
@@ -75,6 +78,14 @@ pub enum ConnectionError {
         /// The last failure, with a separator before it. Empty if no failure was reported.
         reason: String,
     },
+    /// All servers reject the client's certificate, or the client rejects theirs.
+    #[error("cannot connect to {server}: {reason}")]
+    Rejected {
+        /// The server that was tried last.
+        server: String,
+        /// The failure.
+        reason: String,
+    },
     /// The server denied permission.
     #[error("the broker denies permission to {operation} {subject}")]
     Denied {
@@ -101,7 +112,7 @@ impl Connection {
     ///
     /// # Errors
     /// Returns [`ConnectionError::Unreachable`] with the last failure after the time `within`.
-    /// `servers` is only used in that message.
+    /// `servers` is only used in that message. Returns [`ConnectionError::Rejected`] without waiting.
     pub async fn establish(
         commands: mpsc::Sender<BrokerCommand>,
         mut events: mpsc::Receiver<BrokerEvent>,
@@ -109,11 +120,15 @@ impl Connection {
         within: Duration,
     ) -> Result<Self, ConnectionError> {
         let mut reason = String::new();
+        let mut attempts = Attempts::default();
         let connected = dns::timeout(within, async {
             loop {
                 match events.recv().await {
                     Some(BrokerEvent::Connected(server)) => break Ok(server),
                     Some(BrokerEvent::ConnectFailed { server, reason: why }) => {
+                        if attempts.is_last(&server, &why) {
+                            break Err(ConnectionError::Rejected { server, reason: why });
+                        }
                         reason = format!(": {server}: {why}");
                     }
                     Some(BrokerEvent::Closed) | None => break Err(ConnectionError::Ended),

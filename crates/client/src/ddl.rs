@@ -1,10 +1,12 @@
 //! DDLs, which describe agents. They are found among the built-in ones and in library folders.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 pub use antiphon_ddl::{
     Action, AgentDdl, Aggregate, DdlError, Display, Input, InputError, Metadata, Output,
 };
+use antiphon_playbook::suggestion;
 use antiphon_text::read_sound_text;
 
 const BUILTIN: [(&str, &str); 7] = [
@@ -28,7 +30,7 @@ pub fn find(agent: &str, folders: &[PathBuf]) -> Result<AgentDdl, DdlError> {
     }
     // A name with a path separator could lead out of the folder.
     if !agent.contains(['/', '\\']) {
-        for path in candidates(agent, folders) {
+        for path in agent_folders(folders).map(|folder| folder.join(format!("{agent}.json"))) {
             match read_sound_text(&path) {
                 Ok(text) => return parse(&text, &path),
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
@@ -36,18 +38,29 @@ pub fn find(agent: &str, folders: &[PathBuf]) -> Result<AgentDdl, DdlError> {
             }
         }
     }
-    let searched = match folders {
+    let mut searched = match folders {
         [] => "any folder, because libdir is not set".to_owned(),
         folders => folders.iter().map(|f| f.display().to_string()).collect::<Vec<_>>().join(", "),
     };
+    if let Some(similar) = suggestion(agent, known(folders).iter().map(String::as_str)) {
+        searched.extend(["; did you mean ", similar, "?"]);
+    }
     Err(DdlError::UnknownAgent { agent: agent.to_owned(), searched })
 }
 
-fn candidates(agent: &str, folders: &[PathBuf]) -> impl Iterator<Item = PathBuf> {
-    let file = format!("{agent}.json");
-    folders.iter().flat_map(move |folder| {
-        ["choria", "mcollective"].map(|kind| folder.join(kind).join("agent").join(&file))
-    })
+/// Returns the names of all agents that have a DDL.
+fn known(folders: &[PathBuf]) -> BTreeSet<String> {
+    let files = agent_folders(folders).filter_map(|folder| folder.read_dir().ok()).flatten();
+    let names = files.filter_map(|file| {
+        Some(file.ok()?.file_name().to_str()?.strip_suffix(".json")?.to_owned())
+    });
+    names.chain(BUILTIN.map(|(name, _)| name.to_owned())).collect()
+}
+
+fn agent_folders(folders: &[PathBuf]) -> impl Iterator<Item = PathBuf> {
+    folders
+        .iter()
+        .flat_map(|folder| ["choria", "mcollective"].map(|kind| folder.join(kind).join("agent")))
 }
 
 fn parse(text: &str, path: &Path) -> Result<AgentDdl, DdlError> {
@@ -91,6 +104,10 @@ mod tests {
         assert_eq!(unknown, "agent echo has no action \"sing\"; it has say");
         assert!(matches!(find("bad", &folders), Err(DdlError::Malformed { .. })));
         assert!(matches!(find("nosuch", &folders), Err(DdlError::UnknownAgent { .. })));
+        for (typed, meant) in [("pupet", "puppet"), ("ecko", "echo")] {
+            let error = find(typed, &folders).unwrap_err().to_string();
+            assert!(error.ends_with(&format!("; did you mean {meant}?")), "{error}");
+        }
         assert!(matches!(find("../agent/echo", &folders), Err(DdlError::UnknownAgent { .. })));
     }
 }

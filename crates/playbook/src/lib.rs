@@ -33,7 +33,7 @@ pub use playbook::{
     AfterCrash, Confirm, Grouping, NodeSet, NodeSource, Playbook, Retry, Rollout, Step, Steps,
     Wanted, Work,
 };
-pub use problem::{Problem, Problems};
+pub use problem::{Problem, Problems, suggestion};
 pub use request::Request;
 pub use run::{
     Action, Answer, AskId, Asked, Decision, Event, HERE, Judged, Left, News, Outcome, Purpose,

@@ -37,10 +37,7 @@ impl fmt::Display for Problems {
 }
 
 /// Returns the known name that the author probably meant, if it differs by only a few letters.
-pub(crate) fn suggestion<'a>(
-    written: &str,
-    known: impl IntoIterator<Item = &'a str>,
-) -> Option<&'a str> {
+pub fn suggestion<'a>(written: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let apart = |name: &str| strsim::damerau_levenshtein(written, name);
     let best = known.into_iter().min_by_key(|name| apart(name))?;
     (apart(best) <= 1 + written.chars().count() / 5).then_some(best)

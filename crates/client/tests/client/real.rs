@@ -159,3 +159,30 @@ async fn a_broker_that_is_not_there_is_named() {
     assert!(err.text().starts_with(&start), "{}", err.text());
     assert_eq!(err.text().lines().count(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn certificate_of_another_ca_is_named_with_its_cure() {
+    let server = Server::start().await;
+    let other_ca = Authority::new("other");
+    let foreign = other_ca.write(
+        "alice",
+        &Subject::dns("alice.mcollective")
+            .with_key_file(&vectors().join("keys/alice.mcollective-key.pem")),
+    );
+    let config = server.client_config();
+    let usual = std::fs::read_to_string(&config).unwrap();
+    for (key, file, cure) in [
+        ("certificate", &foreign.certificate, "use a certificate from that broker's CA"),
+        ("ca", &foreign.ca, "use the CA file and a certificate of that broker's region"),
+    ] {
+        let file = file.display().to_string();
+        std::fs::write(&config, format!("{usual}plugin.security.file.{key} = {file}\n")).unwrap();
+        let (mut console, _, err) = console();
+
+        let ping = PingArgs::parse(&["--config", config.to_str().unwrap()]);
+        let exit = ping.run(&mut console, &environment()).await;
+
+        assert_eq!(code(exit), code(ExitCode::from(2)), "{}", err.text());
+        assert!(err.text().contains(&file) && err.text().contains(cure), "{}", err.text());
+    }
+}
