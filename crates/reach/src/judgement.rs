@@ -136,8 +136,8 @@ impl Judgement {
         } else {
             judgement.add_unasked(answers, observed);
             for name in answers.unknown_federations() {
-                let reason = "no gateway has this name in [federation] names";
-                judgement.other_gaps.regions.push(MissingRegion::new(name, reason));
+                let reason = unknown_name(&answers.known_regions());
+                judgement.other_gaps.regions.push(MissingRegion::new(name, &reason));
                 judgement.add_known([clean_line(name).into_owned()]);
             }
         }
@@ -264,6 +264,20 @@ impl Row {
     fn first_doubt(&self, stage: Stage) -> Option<&Doubt> {
         self.doubts.get(&stage)?.first()
     }
+}
+
+/// Returns the reason for a name of `--federations` that stands for no region, with the names to choose from.
+fn unknown_name(regions: &BTreeSet<String>) -> String {
+    /// The most regions to name, because a hub may have a thousand sites.
+    const NAMED: usize = 20;
+    let mut names: Vec<_> = regions.iter().take(NAMED).map(|name| clean_line(name)).collect();
+    if regions.len() > NAMED {
+        names.push("…".into());
+    }
+    format!(
+        "no gateway has this name in [federation] names; give --federations one of the regions {}",
+        names.join(", ")
+    )
 }
 
 #[cfg(test)]

@@ -303,6 +303,15 @@ async fn federated_batch_that_was_swallowed_is_in_doubt() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn mistyped_federation_is_answered_with_the_regions() {
+    let (mut client, _) =
+        beside(|answer, _| answer.unknown_federations = vec!["usa".to_owned()]).await;
+    client.config.federations = vec!["usa".parse().unwrap()];
+    let ended = run(&mut client, "req rpcutil ping -I n1 --reply-to elsewhere").await;
+    assert_ends(&ended, 2, "give --federations one of the regions ap, ");
+}
+
+#[tokio::test(start_paused = true)]
 async fn receipt_outlasts_the_restart_of_its_gateway() {
     let (mut client, broker) = beside(|answer, asked| {
         if asked.age.as_secs() >= 1 {
