@@ -61,7 +61,13 @@ async fn job_is_finished_after_lab_up_has_restarted_a_gateway_and_a_node() {
     let node = rows.into_iter().flat_map(|row| row.pids).find(runs_n3).unwrap();
     let gateway = Manifest::read(home).unwrap().regions["us"].gateways["us-1"].pid;
     let mut kill = Command::new("sh");
-    assert!(kill.args(["-c", &format!("kill {node} {gateway}")]).status().await.unwrap().success());
+    assert!(
+        kill.args(["-c", &format!("kill {node}; kill -9 {gateway}")])
+            .status()
+            .await
+            .unwrap()
+            .success()
+    );
     let stopped = wait::until(PATIENCE, async || {
         let pids: Vec<u32> = status(home).ok()?.rows.into_iter().flat_map(|row| row.pids).collect();
         (!pids.contains(&node) && !pids.contains(&gateway)).then_some(())
