@@ -57,14 +57,16 @@ impl Stamps {
         if theirs.stamp <= self.last {
             return None;
         }
+        // Several adverts of earlier runs can arrive one after the other, also of one run that has
+        // changed its incarnation. Only a process that still runs answers ours with the next one.
+        let is_answer = theirs.stamp.incarnation.0 <= self.last.incarnation.0.saturating_add(1);
         self.exceed(theirs.stamp.incarnation);
-        // The adverts of several earlier runs can arrive one after the other. But each process has
-        // its own key, and only one that still runs exceeds our stamps a second time.
         let AdvertContent::Topology(topology) = &theirs.content else {
             return Some(Rival::MayBeGone);
         };
         let key = topology.origin_key.unwrap_or(OriginKey([0; 32]));
-        Some(if self.rival.replace(key) == Some(key) { Rival::Runs } else { Rival::MayBeGone })
+        let is_known = self.rival.replace(key) == Some(key);
+        Some(if is_known && is_answer { Rival::Runs } else { Rival::MayBeGone })
     }
 
     /// Chooses an incarnation that gateways with this time accept.

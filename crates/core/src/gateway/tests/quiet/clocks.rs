@@ -97,13 +97,13 @@ fn restart_is_accepted_after_adverts_with_later_incarnation_have_expired() {
 
 #[test]
 fn only_a_process_that_answers_our_stamps_is_a_duplicate() {
-    for (keys, is_duplicate) in [([1, 2], false), ([1, 1], true)] {
+    // The first adverts raise our incarnation to 1001.
+    for (second, is_duplicate) in [((1, 1002), true), ((2, 1002), false), ((1, 2000), false)] {
         let mut bench = Bench::new();
-        for (run, key) in (1..).zip(keys) {
+        for (key, incarnation) in [(1, 1000), second] {
             let mut adverts = vec![topology_of("eu-1", "eu", "us-1"), offer_of("eu-1", "eu")];
             place_of(&mut adverts[0]).origin_key = Some(OriginKey([key; 32]));
-            adverts[0].draft.stamp.incarnation = Incarnation(run * 1000);
-            adverts[1].draft.stamp.incarnation = Incarnation(run * 1000 + 500);
+            adverts.iter_mut().for_each(|it| it.draft.stamp.incarnation = Incarnation(incarnation));
             let message = Control::Adverts { adverts, answered: false };
             bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
         }
