@@ -172,6 +172,11 @@ pub fn literal_identities<'a>(filter: &'a Filter, agent: &str) -> Option<&'a [St
     filter.names().filter(|_| only_identities)
 }
 
+/// Returns the only nodes that a filter can match, if it names them.
+pub(crate) fn named_by(filter: &Filter) -> Option<Vec<Identity>> {
+    filter.names()?.iter().map(|name| name.parse().ok()).collect()
+}
+
 fn given(texts: &[String]) -> impl Iterator<Item = &str> {
     texts.iter().map(String::as_str).filter(|text| !text.is_empty())
 }

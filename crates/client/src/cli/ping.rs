@@ -5,9 +5,11 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use antiphon_errors::Exit;
+use antiphon_wire::Identity;
 use clap::Args;
 use tokio::time::Instant;
 
+use super::answering::alive;
 use super::names::plain_names;
 use super::options::seconds;
 use super::reach::{Purpose, Reach};
@@ -21,6 +23,7 @@ use crate::console::Console;
 use crate::discovery::{Continue, Pong, WINDOW};
 use crate::environment::Environment;
 use crate::fabric::{Missing, MissingRegion};
+use crate::filter::named_by;
 use crate::outcome::JobUse;
 use crate::reach::{Finding, NO_NODE_ANSWERED, Search, SearchEvent, Searched, search};
 use crate::render::{Context, PingAnswer, PingOutcome, ping_document, ping_line, ping_summary};
@@ -165,6 +168,13 @@ impl PingArgs {
         let lacking: Vec<_> = filter.identity.iter().filter(is_silent).collect();
         let mut reach = Reach::of_search(finding, purpose, &answered, session).await;
         reach.narrow(filter, None);
+        if let Some(mut silent) = named_by(filter).filter(|_| session.client.is_strict) {
+            // No gateway may know such a node. One that answers by name does not match the filter.
+            silent.retain(|node| !answered.contains(&node.as_str()));
+            let present = alive(&silent, purpose, session.client).await?;
+            silent.retain(|node| !present.contains(node));
+            reach.shortfall.missed.add_listed(silent.iter().map(Identity::as_str));
+        }
         // An interrupted ping has not been compared with any list.
         reach.shortfall.is_unchecked |= session.client.stop.is_cancelled();
         reach.shortfall.needs_away = !lacking.is_empty();

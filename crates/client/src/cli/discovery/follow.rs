@@ -10,7 +10,7 @@ use crate::cli::job::Revisit;
 use crate::cli::reach::Reach;
 use crate::cli::session::Session;
 use crate::discovery::{Continue, Discovered, DiscoveryError, Method, Wanted, discover};
-use crate::filter::literal_identities;
+use crate::filter::{literal_identities, named_by};
 use crate::groups::only_for;
 use crate::job::Coverage;
 use crate::reach::{Search, SearchEvent, search};
@@ -63,8 +63,10 @@ impl DiscoveryArgs {
         let mut named = way.named(wanted, session.console).await?;
         let is_broadcast = way.broadcasts(wanted);
         let purpose = self.purpose(session.client, wanted);
-        let roll_call = match named.as_ref().filter(|_| is_broadcast) {
-            Some(named) => RollCall::begin(&named.nodes, purpose, session.client).await?,
+        let by_filter = named_by(filter);
+        let listed = named.as_ref().map(|named| &named.nodes).or(by_filter.as_ref());
+        let roll_call = match listed.filter(|_| is_broadcast) {
+            Some(listed) => RollCall::begin(listed, purpose, session.client).await?,
             None => None,
         };
         let mut reach = Reach::default();

@@ -9,6 +9,7 @@ use crate::cli::CommandError;
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::{Folder, Job, JobName, Scope, State};
+use crate::missed::UNKNOWN_REGION;
 
 /// Options of `antiphon jobs dismiss`.
 #[derive(Clone, Debug, Default, Args)]
@@ -104,7 +105,7 @@ impl DismissArgs {
 
 /// Returns the open nodes of a region. Fails if the job does not wait for that region.
 fn nodes_of_region(region: &str, job: &Job) -> Result<Vec<Identity>, CommandError> {
-    let nodes = job.open_nodes_in(region);
+    let nodes = if region == UNKNOWN_REGION { Vec::new() } else { job.open_nodes_in(region) };
     let progress = job.progress();
     let problem = if progress.scope == Scope::Everywhere {
         "no run has fixed the regions of the job yet; let one do so, if need be with --allow-missing-regions"

@@ -23,6 +23,21 @@ async fn dead_node_is_missed_whatever_the_filter() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn dead_node_of_the_identity_filter_is_missed_beside_another_filter() {
+    let (site, _) = Site::listed(&["a", "plain", "b.far.us"]).await;
+    let job = format!("{JOB} --job x");
+
+    for command in ["find --strict", "ping --strict", &format!("{JOB} --strict"), &job] {
+        let ended = site.run(&format!("{command} -C web -I a -I plain -I dead"), &[]).await;
+        assert_ends(&ended, 1, MISSED);
+    }
+
+    assert_ends(&site.run("ping --strict -I a -I dead", &[]).await, 1, MISSED);
+    assert_eq!(site.run("ping --strict -C web -I a -I plain", &[]).await.code(), 0);
+    assert_eq!(site.run("ping -I a -I dead", &[]).await.code(), 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn job_asks_the_dead_node_when_it_is_back() {
     let (site, _) = Site::listed(&["a", "b.far.us"]).await;
     let line = format!("{JOB} -j --job x -C web --nodes {}", site.write("list", "a\ndead\n"));
