@@ -78,6 +78,8 @@ pub(crate) struct NeededList {
     pub(crate) path: Option<String>,
     /// Its first few entries, by which it is recognised in another place.
     pub(crate) marks: Vec<Identity>,
+    /// The first host name in its other cells.
+    pub(crate) further_host: String,
     /// True if the list was also searched for the nodes that the job waits for.
     pub(crate) covers_missed: bool,
 }

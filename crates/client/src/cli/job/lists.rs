@@ -29,17 +29,23 @@ pub(super) fn require_lists(OpenJob { job, entries }: &mut OpenJob) -> Result<()
         );
         return Err(CommandError::Option { option: EXCEPT, problem });
     }
-    lists.extend(given.iter().filter(|list| list.has_further_hosts()).map(|list| NeededList {
-        path: path_of(list),
-        marks: list.nodes().take(MARKS_MAX).cloned().collect(),
-        covers_missed: job.is_named(),
+    lists.extend(given.iter().filter_map(|list| {
+        Some(NeededList {
+            further_host: list.further_host()?,
+            path: path_of(list),
+            marks: list.nodes().take(MARKS_MAX).cloned().collect(),
+            covers_missed: job.is_named(),
+        })
     }));
     Ok(job.set_needed_lists(lists)?)
 }
 
 /// Returns true if a list is the needed one, which the user may have corrected or moved.
 fn is_same(needed: &NeededList, list: &OwnList) -> bool {
-    let has_marks = needed.marks.iter().all(|mark| list.nodes().any(|node| node == mark));
+    // Two lists of virtual machines can have the same hypervisors as their entries.
+    let has_other_hosts = || list.further_host().is_some() && !list.mentions(&needed.further_host);
+    let has_marks =
+        needed.marks.iter().all(|mark| list.nodes().any(|node| node == mark)) && !has_other_hosts();
     match needed.path {
         Some(_) => needed.path == path_of(list) || (has_marks && !needed.marks.is_empty()),
         None => has_marks,

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use antiphon_wire::Identity;
 
 use super::mentions::ListText;
+use super::row::words;
 use super::spellings::{ROW_NAMES_MAX, Spellings, is_abbreviation};
 use super::{Entry, ListError};
 
@@ -87,10 +88,14 @@ impl OwnList {
         self.entries.iter().map(|entry| &entry.node)
     }
 
-    /// Returns true if other cells than the entries look like the names of hosts.
-    pub(crate) fn has_further_hosts(&self) -> bool {
-        let entries = || self.nodes().map(Identity::as_str).collect();
-        self.text.as_ref().is_some_and(|text| text.has_host_names(&entries()))
+    /// Returns the first word besides the entries that looks like the name of a host.
+    pub(crate) fn further_host(&self) -> Option<String> {
+        self.text.as_ref()?.first_host_name(&self.nodes().map(Identity::as_str).collect())
+    }
+
+    /// Returns true if a list with other cells has this word anywhere.
+    pub(crate) fn mentions(&self, word: &str) -> bool {
+        self.text.as_ref().is_some_and(|it| words(&it.text).any(|other| other == word))
     }
 
     fn check_other_cells(

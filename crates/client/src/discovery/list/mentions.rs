@@ -20,9 +20,6 @@ const PENDING_MAX: usize = 1_000;
 /// The length to which a word or label in a message is cut.
 const SHOWN_CHARACTERS_MAX: usize = 255;
 
-/// The number of digits from which a word in capitals is taken for a ticket, such as `CHG-471`.
-const TICKET_DIGITS_MIN: usize = 3;
-
 /// The text of a list that has more than names. It is parsed again for each search, because its
 /// words would take many times the memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,10 +65,10 @@ impl ListText {
         self.find(spared, node_of, is_certain).map_or(Ok(()), |it| Err(self.describe(&it)))
     }
 
-    /// Returns true if a word that is not in `spared` looks like the name of a host.
-    pub(super) fn has_host_names(&self, spared: &HashSet<&str>) -> bool {
+    /// Returns the first word that is not in `spared`, and looks like the name of a host.
+    pub(super) fn first_host_name(&self, spared: &HashSet<&str>) -> Option<String> {
         let host = |word: &str, role: Role<'_>| is_like_host(word, role).then_some(());
-        self.find(spared, host, |_, ()| false).is_some()
+        self.find(spared, host, |_, ()| false).map(|mention| mention.word)
     }
 
     /// Returns the first word that has a meaning. Unless that is certain, the word may instead be the
@@ -197,10 +194,8 @@ fn is_like_host(word: &str, role: Role<'_>) -> bool {
         return is_full_name(word) && domain.chars().all(char::is_alphabetic);
     }
     let Role::Value(label) = role else { return is_full_name(word) };
-    let digits = word.matches(char::is_numeric).count();
-    let is_ticket = digits >= TICKET_DIGITS_MIN && !word.contains(char::is_lowercase);
     is_full_name(word)
-        || (digits > 0 && !is_ticket)
+        || word.contains(char::is_numeric)
         || label.and_then(Label::of).is_some_and(|label| label != Label::Name)
 }
 

@@ -163,6 +163,9 @@ fn add_object(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
         if names.purpose == Purpose::Spare {
             check_success(fields, names.purpose)?;
         }
+        // A person's list may have a `task_id` too, but no states.
+        names.has_other_cells |=
+            key == "nodes" && replies.iter().any(|it| it.get("state").is_none());
         let stats = fields.get("request_stats");
         let silent = stats.and_then(|stats| stats.get("no_responses")?.as_array());
         names.silent.extend(silent.into_iter().flatten().filter_map(Value::as_str).map(Into::into));

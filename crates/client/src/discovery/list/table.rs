@@ -103,7 +103,7 @@ fn has_column_behind_comment(line: &str) -> bool {
     let mut cells = comment.split([',', ';', '|']);
     let first = cells.next().unwrap_or_default();
     let is_remark = comment.starts_with(' ')
-        || (first.starts_with(char::is_alphabetic) && first.contains(':'))
+        || (first.starts_with(char::is_alphabetic) && first.contains(": "))
         || words(first).any(is_full_name);
     !is_remark
         && !before.split(SEPARATORS).any(|cell| is_full_name(unquoted(cell)))

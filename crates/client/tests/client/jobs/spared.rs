@@ -53,6 +53,17 @@ async fn job_with_an_open_region_needs_its_list_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn list_of_other_machines_on_the_same_hypervisor_does_not_replace_it() {
+    let (site, _) = Site::with_us(Us::Lost, &[("web.eu", good)]).await;
+    let line = format!("{JOB} --job freeze");
+    let list = site.write("a.csv", "VM Name,Host\ndb2.far.us,hv1.far.us\n");
+    let other = site.write("b.csv", "VM Name,Host\ndb3.far.us,hv1.far.us\n");
+    site.run(&line, &[&list]).await;
+
+    assert_refused(&site.run(&line, &[&other]).await, 64, &format!("the list {list} may"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn job_goes_on_without_a_list_that_has_no_further_hosts() {
     let (site, us) = Site::with_us(Us::Lost, &[("web.eu", good)]).await;
     let line = format!("{JOB} --job freeze");

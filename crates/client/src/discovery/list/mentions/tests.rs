@@ -49,6 +49,7 @@ fn other_cell_that_names_an_acting_node_stops_with_its_place() {
         ("hosts: []\nlater:\n  db2: move\n", "line 3, column 3 has db2,"),
         ("hosts: [db1.eu.example.net]\nlater: [db1]\n", "line 2, column 9 (later) has db1,"),
         ("- node7: move\n", "line 1, column 3 has node7,"),
+        ("task_id: CHG-1\nnodes: [a]\nstandby: [db2]\n", "line 3, column 11 (standby) has db2,"),
         ("targets: [a]\nvars: {peer: db2}\n", "line 2, column 14 (peer) has db2,"),
         (
             "[{\"host\": \"ä.eu\", \"n\": 1,\n \"facts\": {\"x\": [\"\\u0064b2\"]}}]",
@@ -79,10 +80,11 @@ fn ordinary_list_does_not_stop() {
 
 #[test]
 fn further_host_names_are_told_from_other_words() {
-    let has_hosts = |text: &str| parse(text).own.0.iter().any(|list| list.has_further_hosts());
+    let has_hosts = |text: &str| parse(text).own.0.iter().any(|list| list.further_host().is_some());
     for text in [
         "hostname,standby\na.eu,b.us\n",
         "hostname,standby\na.eu,DB2\n",
+        "VM Name,Host\nSRV001,a.eu\n",
         "hostname,Standby host\na.eu,mail\n",
         "- host: a.eu\n  peers: {1.b.us: x}\n",
     ] {
@@ -91,7 +93,7 @@ fn further_host_names_are_told_from_other_words() {
     for text in [
         "db1.eu\n# db2.us\n",
         "fqdn,short,peer\ndb1.eu,db1,db2.us\ndb2.us,DB2,\n",
-        "hostname,ticket,owner,size,ipv4\na.eu,CHG-4711,ops,1.5GB,10.0.0.1\n",
+        "hostname,ticket,owner,size,ipv4\na.eu,4711,ops,1.5GB,10.0.0.1\n",
         "- host: a.eu\n  until: 2026-12-31T10:00:00.000Z\n",
     ] {
         assert!(!has_hosts(text), "{text}");
