@@ -13,7 +13,7 @@
 #
 # @param peers
 #   The certnames of all brokers of each other region. An entry for this region is ignored, so all can share the value.
-#   Without other regions, the gateway serves its own region alone.
+#   With an empty hash, the gateway serves its own region alone.
 #   A host that leaves this value is removed from the gateway. Peers that it never had stay.
 #
 # @param peer_cas
@@ -42,7 +42,7 @@
 #   A package file on this machine, for packages that are in no repository.
 class antiphon (
   Antiphon::Name                                                   $region,
-  Hash[Antiphon::Name, Variant[String[1], Array[String[1], 1]]]    $peers          = {},
+  Hash[Antiphon::Name, Variant[String[1], Array[String[1], 1]]]    $peers,
   Hash[Antiphon::Name, String[1]]                                  $peer_cas       = {},
   Boolean                                                          $observe        = false,
   Optional[Antiphon::Share]                                        $may_lose       = undef,
