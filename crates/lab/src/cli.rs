@@ -165,11 +165,14 @@ impl fmt::Display for Up {
         match self.restarted.as_deref() {
             None => {}
             Some([]) => {
-                writeln!(f, "The lab already runs, and keeps its size. Nothing had stopped.")?
+                writeln!(f, "The lab already runs, and keeps its options. Nothing had stopped.")?
             }
             Some(names) => {
                 let names = names.join(", ");
-                writeln!(f, "The lab already runs, and keeps its size. Started again: {names}.")?;
+                writeln!(
+                    f,
+                    "The lab already runs, and keeps its options. Started again: {names}."
+                )?;
             }
         }
         writeln!(f, "The fabric is running. {dir}/lab.json lists its addresses and files.")?;

@@ -80,13 +80,7 @@ async fn finish(stage: &mut Stage) -> Result<(), DemoError> {
     begin(stage, "Both are back, and the same line finishes the job");
     lines_to_far(stage).for_each(Relay::restore);
     last_node(stage).start().await.map_err(UpError::from)?;
-    until(stage, "links", "the links to us stay down", |document| {
-        let links = document.get("links").and_then(Value::as_array);
-        links.is_some_and(|links| {
-            links.iter().all(|link| link.get("state").is_some_and(|state| state == "up"))
-        })
-    })
-    .await?;
+    until_hops(stage, "region us is not reached again", |hops| !hops.is_empty()).await?;
     until_answers(stage).await?;
     stage.shell.show(JOB, 0).await?;
     check_acted_once(stage, ALL_NODES)?;

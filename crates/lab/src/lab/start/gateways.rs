@@ -139,8 +139,11 @@ impl Start<'_> {
     }
 
     fn spawn_gateway(&self, config: &Path, place: &Place) -> Result<Process, UpError> {
-        // An earlier gateway of this name may have left a list of regions with other keys.
-        fs::remove_file(config.with_extension("regions")).ok();
+        // An earlier gateway of this name may have left a list of regions with other keys, and may have
+        // known regions and nodes that this lab lacks.
+        for state in ["regions", "expected", "nodes"] {
+            fs::remove_file(config.with_extension(state)).ok();
+        }
         let folder = self.files.region(&place.region)?;
         let mut process = processes::gateway(self.options, &folder, &place.gateway);
         process.start()?;
