@@ -202,6 +202,9 @@ pub enum Command {
     #[command(subcommand)]
     Tasks(TasksCommand),
     /// List the stored jobs, and what is left of them
+    ///
+    /// A command such as `antiphon req puppet disable --job freeze` begins a job. To finish it, repeat
+    /// the same line later.
     Jobs(JobsArgs),
     /// Run a gateway, or reload its configuration
     #[command(subcommand)]

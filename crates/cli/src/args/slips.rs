@@ -15,7 +15,13 @@ const USE_CHORIA: &str = "only Choria's client has this option; with /usr/lib/an
                           on the PATH, 'choria' also stops if a region is missing";
 
 /// All slips. A word may have several cures.
-const SLIPS: [Slip; 7] = [
+const SLIPS: [Slip; 9] = [
+    Slip { commands: &[], words: &["demo"], cure: "the demo is 'antiphon lab demo'" },
+    Slip {
+        commands: &[],
+        words: &["install"],
+        cure: "to install a gateway, run 'antiphon config new --install --region NAME'",
+    },
     Slip { commands: &[], words: &["discover"], cure: "Choria's 'discover' is 'antiphon find'" },
     Slip { commands: &[], words: &["rpc"], cure: "Choria's 'rpc' is 'antiphon req'" },
     Slip {

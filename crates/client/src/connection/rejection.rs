@@ -27,7 +27,9 @@ impl Rejection {
             return if alert.starts_with("UnknownCA") { Some(Self::ClientCa) } else { other };
         }
         let (_, defect) = reason.split_once(NOT_ACCEPTED)?;
-        Some(if defect.starts_with("UnknownIssuer") { Self::BrokerCa } else { Self::Other })
+        // A CA that was made again has the name of the old one, so only its signature differs.
+        let is_ca = ["UnknownIssuer", "BadSignature"].iter().any(|it| defect.starts_with(it));
+        Some(if is_ca { Self::BrokerCa } else { Self::Other })
     }
 }
 
@@ -54,6 +56,14 @@ mod tests {
     use super::*;
 
     const UNKNOWN_CA: &str = "the connection was lost: received fatal alert: UnknownCA";
+
+    #[test]
+    fn other_ca_is_recognised_even_if_it_has_the_same_name() {
+        for defect in ["UnknownIssuer", "BadSignature"] {
+            let reason = format!("invalid peer certificate: {defect}");
+            assert_eq!(Rejection::of(&reason), Some(Rejection::BrokerCa));
+        }
+    }
 
     #[test]
     fn client_gives_up_only_if_every_server_rejects_it() {

@@ -49,7 +49,8 @@ pub(crate) fn notes(peering: &Peering, Running { report, others, .. }: &Running)
             CommandLine::new(AGAIN).option("--peer", format_args!("{region}={}", hosts.join(",")));
         format!(
             "note: gateways of {} link with region {region}, which this gateway does not admit. If it \
-             belongs to your fabric, run: {command}",
+             belongs to your fabric, run this, with --peer-ca if it has its own CA, and with the hosts as \
+             their certificates name them: {command}",
             human::list(peers)
         )
     });
