@@ -25,6 +25,7 @@ PROGRAM = "target/package/antiphon"
 OPENING = [
     Step("check", reads_documents=True, needs_program=False),
     Step("check-advisories", needs_program=False),
+    Step("check-library", needs_program=False),
     Step("test-release-check", needs_program=False),
     Step("test-rules", needs_program=False),
     BUILD,
