@@ -78,14 +78,6 @@ pub enum ConnectionError {
         /// The last failure, with a separator before it. Empty if no failure was reported.
         reason: String,
     },
-    /// All servers reject the client's certificate, or the client rejects theirs.
-    #[error("cannot connect to {server}: {reason}")]
-    Rejected {
-        /// The server that was tried last.
-        server: String,
-        /// The failure.
-        reason: String,
-    },
     /// The server denied permission.
     #[error("the broker denies permission to {operation} {subject}")]
     Denied {
@@ -105,6 +97,14 @@ pub enum ConnectionError {
     /// The broker adapter has stopped.
     #[error("the broker connection is closed")]
     Ended,
+    /// All servers reject the client's certificate, or the client rejects theirs.
+    #[error("cannot connect to {server}: {reason}")]
+    Rejected {
+        /// The server that was tried last.
+        server: String,
+        /// The failure.
+        reason: String,
+    },
 }
 
 impl Connection {
