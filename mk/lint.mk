@@ -27,5 +27,5 @@ check: lint ## start: Check format, lints, documentation and dependencies
 check-advisories: ## test: Look for the dependencies in RustSec's advisories (ADVISORY_DB=FOLDER works offline)
 	.ci/advisories
 
-check-library: ## test: Check that programs for the last release of antiphon-client still compile
+check-library: ## test: Compare the public items of antiphon-client with those of the last release
 	tool="$$(.ci/semver-checks)" && python3 -B tests/release/library.py "$$tool"

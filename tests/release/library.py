@@ -4,6 +4,7 @@ cargo-semver-checks compares two descriptions in rustdoc's JSON. It could make t
 ignore Cargo.lock, and miss the types that the client re-exports from other crates of the workspace.
 """
 
+import fcntl
 import io
 import json
 import os
@@ -135,7 +136,9 @@ def compare(tool: str, work: Path) -> list[str]:
 
 def main() -> None:
     CACHE.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=CACHE) as work:
+    with (CACHE / "lock").open("w") as lock, tempfile.TemporaryDirectory(dir=CACHE) as work:
+        # All checkouts share one folder for their builds.
+        fcntl.flock(lock, fcntl.LOCK_EX)
         breaks = compare(sys.argv[1], Path(work))
     if breaks:
         sys.exit("\n".join(breaks))
