@@ -81,10 +81,10 @@ async fn removed_region_leaves_no_refusal_behind() {
         fabric.troubles_after(10).await;
         fabric.stop("ap-1").await;
 
-        fabric.replace_without_ap("eu-1", "us-1").await;
+        Box::pin(fabric.replace_without_ap("eu-1", "us-1")).await;
         assert_ne!(fabric.troubles_after(5).await.refusals, [], "us-1 offers the last advert");
         if is_peer_replaced {
-            fabric.replace_without_ap("us-1", "eu-1").await;
+            Box::pin(fabric.replace_without_ap("us-1", "eu-1")).await;
         }
 
         assert_eq!(fabric.troubles_after(seconds).await.refusals, []);
@@ -99,7 +99,7 @@ async fn region_that_only_a_peer_admits_stays_reported() {
     fabric.network.set_both(&endpoint("eu-1"), &endpoint("ap-1"), cut);
     fabric.troubles_after(10).await;
 
-    fabric.replace_without_ap("eu-1", "us-1").await;
+    Box::pin(fabric.replace_without_ap("eu-1", "us-1")).await;
 
     for step in 0..110 {
         assert_eq!(fabric.troubles_after(10).await.refusals.len(), 1, "step {step}");
