@@ -70,9 +70,11 @@ async fn miss(stage: &mut Stage) -> Result<(), DemoError> {
     }
     let acted = ALL_NODES - NODES - 1;
     check_acted_once(stage, acted)?;
+    let left = ALL_NODES - acted;
     say(&format!(
-        "\n-> Exit code 2: {acted} nodes have acted, and the job has stored what is left."
+        "\n-> Exit code 2: {acted} nodes have acted, and {left} have not. The job is stored for your"
     ));
+    say("   account on this machine, so you only have to repeat the command here.");
     Ok(())
 }
 
@@ -93,7 +95,7 @@ async fn finish(stage: &mut Stage) -> Result<(), DemoError> {
 }
 
 async fn detour(stage: &mut Stage) -> Result<(), DemoError> {
-    begin(stage, "Only the line between eu and us fails: messages take a detour");
+    begin(stage, "Only the connection between eu and us fails: messages take a detour");
     stage.lab.link_relays(HOME, FAR).into_iter().for_each(Relay::cut);
     until_hops(stage, "no other route to us was found", |hops| {
         !hops.is_empty() && hops.iter().all(|hop| hop.starts_with(THIRD))
@@ -101,7 +103,7 @@ async fn detour(stage: &mut Stage) -> Result<(), DemoError> {
     .await?;
     stage.shell.show("routes", 0).await?;
     ping(stage).await?;
-    say("\n-> The gateways of ap carry the messages to us, and all nodes answer.");
+    say("\n-> The next hop to region us is now a gateway of ap, and all nodes answer.");
     Ok(())
 }
 
@@ -114,7 +116,7 @@ async fn kill_gateway(stage: &mut Stage) -> Result<(), DemoError> {
     })
     .await?;
     ping(stage).await?;
-    say("\n-> The other gateway of us has taken over, and all nodes answer.");
+    say("\n-> The other gateway of region us has taken over, and all nodes answer.");
     Ok(())
 }
 
