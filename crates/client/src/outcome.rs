@@ -102,7 +102,7 @@ pub(crate) fn decide(ending: &Ending<'_>) -> Outcome {
 
 /// Returns the exit code for the whole job. It has the results of this run's nodes too.
 fn exit_with_named_job(job_run: &JobRun<'_>, ending: &Ending<'_>) -> Exit {
-    // Nodes stay unasked if their region is lost between batches, or their download fails.
+    // Nodes are not asked if their region is lost between batches, or their download fails.
     let is_complete = !job_run.job.has_unasked()
         && !ending.options.is_interrupted
         && !ending.lacks_region_or_source();

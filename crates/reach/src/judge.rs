@@ -6,7 +6,7 @@
 //! | Did all answers return? | [`replies`] | counts | the health of return paths |
 //! | Did all nodes answer? | [`nodes`] | the region's list | hints, and further pings |
 //!
-//! Each question returns all its doubts. The first one decides what the user reads, and what the client
+//! Each question returns a list of doubts. The first one decides what the user reads, and what the client
 //! waits for, so their order matters.
 
 pub(crate) mod delivery;

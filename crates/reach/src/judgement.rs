@@ -266,7 +266,7 @@ impl Row {
     }
 }
 
-/// Returns the reason for a name of `--federations` that stands for no region, with the names to choose from.
+/// Returns the reason for an unknown name in `--federations`, with the regions to choose from.
 fn unknown_name(regions: &BTreeSet<String>) -> String {
     /// The most regions to name, because a hub may have a thousand sites.
     const NAMED: usize = 20;

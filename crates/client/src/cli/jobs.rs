@@ -198,7 +198,7 @@ fn end_interrupted_runs(
     Ok(runs.into_iter().try_for_each(|run| job.abandon_run(run))?)
 }
 
-/// Tells the user whether a job that was held still is.
+/// Prints whether the hold of a job has ended.
 fn report_hold(job: &Job, was_held: bool, console: &mut Console) {
     let Some(summary) = job.summary().filter(|summary| was_held && !summary.finished) else {
         return;

@@ -89,7 +89,7 @@ impl Nodes {
 
     /// Returns records whose sum is these nodes.
     pub(super) fn records(&self) -> Vec<Record> {
-        // No record has a node's past, so an earlier state that leads to the same past stands in for it.
+        // Records store only states. To restore a node's `past`, first record a state that sets it.
         let earlier_states = self.nodes.iter().filter_map(|(name, node)| {
             let earlier = match (node.state, node.past) {
                 (State::Done | State::Failed | State::Passed | State::Running, _)

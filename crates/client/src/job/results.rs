@@ -31,7 +31,7 @@ pub(crate) enum Acting {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NodeResult {
     pub(crate) state: State,
-    /// The reason for a failure, without secrets. Empty if there is none.
+    /// The reason for a failure, without secrets. Empty if no reason was given.
     pub(crate) message: String,
 }
 

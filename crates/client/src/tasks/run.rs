@@ -187,7 +187,7 @@ pub async fn start(
     Ok(Asked::new(run)?.start(client, nodes, progress).await?.refused)
 }
 
-/// Tells the client's job, if that is this task, why nodes could not get its files. They stay askable.
+/// Notes in this task's job why nodes could not get its files. A later run can still ask them.
 fn note_hindrances(client: &mut Client, run: &Run<'_>, outcomes: &[Outcome]) {
     if client.job.is_task(run.id.request_id()) {
         let mask = secrets(run.inputs);

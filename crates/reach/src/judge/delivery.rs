@@ -1,7 +1,8 @@
 //! The first question: did the request arrive in the region?
 //!
 //! The proof is the receipt of its broker, or a reply of one of its nodes. A drop or an obstacle explains
-//! why there is none. If the request may have passed a gateway that cannot be asked, a route counts instead.
+//! why that proof is missing. If the request may have passed a gateway that cannot be asked, a route counts
+//! instead.
 
 use antiphon_wire::reach::{Delivery, Obstacle, ObstacleKind};
 

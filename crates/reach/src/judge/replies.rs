@@ -1,7 +1,7 @@
 //! The second question: did all answers of the region return to the client?
 //!
-//! The proof is the count of the replies that its gateways have taken. There is none for an action, or
-//! beside a gateway that may not answer clients. The health of the return paths then counts instead.
+//! The proof is the count of the replies that its gateways have taken. That count is missing for an
+//! action, and if one gateway may not answer clients. The health of the return paths is then used instead.
 
 use antiphon_wire::reach::{Count, Delivery, ObstacleKind, RegionReport};
 

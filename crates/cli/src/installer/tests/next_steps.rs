@@ -1,4 +1,4 @@
-//! What a run prints about other machines.
+//! Tests the steps that the installer prints for other machines.
 
 use antiphon_admin::{DialCause, Report, Setup};
 use antiphon_core::{Absence, AbsenceCause};

@@ -1,4 +1,4 @@
-//! Opens the job of `--job`, and tells the user how to go on if it refuses the command.
+//! Opens the job of `--job`, and prints the next step if that job refuses the command.
 
 use std::path::Path;
 use std::time::Duration;

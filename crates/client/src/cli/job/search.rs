@@ -100,7 +100,7 @@ pub(in crate::cli) fn add_search<'a>(
     Ok(())
 }
 
-/// Tells the user of a named job if a region that is still open cannot show all its nodes.
+/// Prints a message if an open region of a named job has no list of its nodes.
 fn report_lack_of_lists(job: &Job, reach: &Reach, session: &mut Session<'_>) {
     let scope = &job.progress().scope;
     if !job.is_named() || scope.is_empty() {
