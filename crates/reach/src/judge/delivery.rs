@@ -50,7 +50,7 @@ pub(super) fn doubts(evidence: &Evidence<'_>) -> Vec<Doubt> {
             Doubt::Missing(Cause::Dropped(reason.clone()))
         }
         Some(Delivery::Confirmed | Delivery::NotNeeded) | None => {
-            return of_obstacle.map_or_else(|| without_carrier(evidence), |doubt| vec![doubt]);
+            return of_obstacle.into_iter().chain(without_carrier(evidence)).collect();
         }
     };
     of_obstacle.into_iter().chain([of_receipt]).collect()
