@@ -11,8 +11,8 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use exchange::Sent;
 pub use exchange::{Exchange, ExchangeError, Next, Targets};
+pub(crate) use exchange::{Heard, Sent};
 
 use crate::config::sources::SourceSettings;
 use crate::config::{AskGateways, Config, Profile};

@@ -1,10 +1,12 @@
 //! Finds out which regions got a request, by asking the gateways on the client's own broker.
 //!
 //! `antiphon-reach` makes the decisions. [`inquiry`] connects it to the broker and the clock, and
-//! [`search`] adds a discovery. [`routes`] holds back batches for a region that is lost.
+//! [`search`] adds a discovery. [`routes`] holds back batches for a region that is lost, and [`rules`]
+//! finds named nodes behind an export rule.
 
 mod inquiry;
 mod routes;
+mod rules;
 mod search;
 
 pub(crate) use antiphon_reach::{
@@ -12,4 +14,5 @@ pub(crate) use antiphon_reach::{
 };
 pub(crate) use inquiry::{about_last_request, about_obstacles, about_routes};
 pub(crate) use routes::RouteWatch;
+pub(crate) use rules::RuleWatch;
 pub(crate) use search::{Search, SearchEvent, Searched, search};

@@ -12,7 +12,7 @@ use crate::ddl::AgentDdl;
 use crate::discovery::Continue;
 use crate::error::one_line;
 use crate::job::{NodeResult, State};
-use crate::reach::RouteWatch;
+use crate::reach::{RouteWatch, RuleWatch};
 use crate::request::{Ask, new_request_id};
 use crate::results::{Results, RpcReply, Stats};
 use crate::text::clean;
@@ -49,6 +49,15 @@ pub struct Batches {
     pub size: usize,
     /// The pause between two batches.
     pub pause: Duration,
+}
+
+/// The way in which the client has learnt of the nodes of a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Recipients {
+    /// They have answered, or the caller explains their silence itself.
+    Found,
+    /// They were only named, and so may be behind an export rule.
+    Named,
 }
 
 /// An event during a request.
@@ -93,8 +102,7 @@ pub async fn call(
     call: &Call<'_>,
     progress: &mut dyn FnMut(Progress<'_>),
 ) -> Result<Results, CallError> {
-    let id = new_request_id(client.signer().version()).map_err(ExchangeError::from)?;
-    call_as(client, id, call, progress).await
+    call_on(Recipients::Found, client, call, progress).await
 }
 
 /// Runs an action like [`call`], with a request id that the caller chose.
@@ -107,12 +115,37 @@ pub async fn call_as(
     call: &Call<'_>,
     progress: &mut dyn FnMut(Progress<'_>),
 ) -> Result<Results, CallError> {
+    run(client, id, call, Recipients::Found, progress).await
+}
+
+/// Runs an action like [`call`], on nodes that may not have shown their regions.
+pub(crate) async fn call_on(
+    recipients: Recipients,
+    client: &mut Client,
+    call: &Call<'_>,
+    progress: &mut dyn FnMut(Progress<'_>),
+) -> Result<Results, CallError> {
+    let id = new_request_id(client.signer().version()).map_err(ExchangeError::from)?;
+    run(client, id, call, recipients, progress).await
+}
+
+async fn run(
+    client: &mut Client,
+    id: RequestId,
+    call: &Call<'_>,
+    recipients: Recipients,
+    progress: &mut dyn FnMut(Progress<'_>),
+) -> Result<Results, CallError> {
     let main = client.config.main_collective.clone();
     let ttl = client.config.ttl;
     let nodes = call.nodes.map_or(1, <[Identity]>::len);
     let at_once = call.batches.map_or(nodes, |batches| batches.size.min(nodes));
     let exchange = client.open_for(id, &main, at_once).await?;
     let mut run = Run::new(exchange, call, ttl)?;
+    // The nodes of several batches have been pinged before.
+    if recipients == Recipients::Named && call.nodes.is_some() && at_once == nodes {
+        run.rules = Some(RuleWatch::new(call.collective, &call.ddl.metadata.name, call.action));
+    }
     if let Err(error) = run.all(progress).await {
         // Nodes that have answered have also acted, so their replies must not be lost.
         if run.results.replies.is_empty() {
@@ -159,6 +192,7 @@ struct Run<'a, 'c> {
     /// The time at which the first batch was published.
     started: Option<Instant>,
     results: Results,
+    rules: Option<RuleWatch<'a>>,
 }
 
 impl<'a, 'c> Run<'a, 'c> {
@@ -178,7 +212,17 @@ impl<'a, 'c> Run<'a, 'c> {
             stats,
         };
         let message = body.to_string().into_bytes();
-        Ok(Self { exchange, call, agent, filter, message, ttl, started: None, results })
+        Ok(Self {
+            exchange,
+            call,
+            agent,
+            filter,
+            message,
+            ttl,
+            started: None,
+            results,
+            rules: None,
+        })
     }
 
     /// Returns the batches, in order. A service request has one batch.
@@ -265,7 +309,12 @@ impl<'a, 'c> Run<'a, 'c> {
     ) -> Result<Continue, CallError> {
         let until = deadline(Instant::now(), self.call.timeout);
         while !self.results.stats.is_complete(&mut group) {
-            match self.exchange.next(until).await? {
+            let silent = &self.results.stats.no_responses;
+            let next = match &mut self.rules {
+                Some(rules) => Box::pin(rules.next(&mut self.exchange, silent, until)).await?,
+                None => self.exchange.next(until).await?,
+            };
+            match next {
                 Next::Answer { transport, .. } => match transport.reply() {
                     Ok(reply) => self.enter(RpcReply::read(&reply), progress),
                     Err(error) => {
@@ -311,6 +360,9 @@ impl<'a, 'c> Run<'a, 'c> {
         let elapsed = self.started.map(|started| started.elapsed());
         self.results.stats.request_time = elapsed.unwrap_or_default();
         // The connection may have closed already.
+        if let Some(ping) = self.rules.and_then(RuleWatch::into_subscription) {
+            self.exchange.lend_client().0.connection.unsubscribe(ping).await.ok();
+        }
         self.exchange.close().await.ok();
         self.results
     }

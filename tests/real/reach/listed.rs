@@ -32,7 +32,7 @@ async fn fabric(nodes: usize, settings: &str) -> (Fabric, User) {
 }
 
 /// Changes one key in the file of a gateway.
-fn set(fabric: &Fabric, gateway: &str, key: &str, value: impl Into<toml::Value>) {
+pub(super) fn set(fabric: &Fabric, gateway: &str, key: &str, value: impl Into<toml::Value>) {
     let file = fabric.lab.gateway(gateway).unwrap().config();
     let mut config: toml::Table = fs::read_to_string(file).unwrap().parse().unwrap();
     let (section, key) = key.split_once('.').unwrap();
@@ -42,7 +42,7 @@ fn set(fabric: &Fabric, gateway: &str, key: &str, value: impl Into<toml::Value>)
 }
 
 /// Starts further nodes in `us`, which know only one server.
-fn start_nodes(fabric: &Fabric, server: usize, count: usize) -> Child {
+pub(super) fn start_nodes(fabric: &Fabric, server: usize, count: usize) -> Child {
     let model = fabric.lab.dir().join("us/nodes/n1.us.example.net.toml");
     let mut config: toml::Table = fs::read_to_string(model).unwrap().parse().unwrap();
     config["identity"] = format!("on{server}.us.example.net").into();
@@ -57,7 +57,7 @@ fn start_nodes(fabric: &Fabric, server: usize, count: usize) -> Child {
 }
 
 /// Waits until a gateway has a whole list of `us` with this many nodes.
-async fn until_listed(fabric: &Fabric, gateway: &str, count: usize) {
+pub(super) async fn until_listed(fabric: &Fabric, gateway: &str, count: usize) {
     let admin = fabric.lab.gateway(gateway).unwrap().admin();
     let mut list = Value::Null;
     let found = wait::until(PATIENCE, async || {

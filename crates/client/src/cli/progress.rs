@@ -6,7 +6,7 @@ use super::CommandError;
 use crate::client::Client;
 use crate::console::Console;
 use crate::results::Results;
-use crate::rpc::{Call, Progress, call};
+use crate::rpc::{Call, Progress, Recipients, call_on};
 
 /// Runs an action. Shows a progress bar if `wanted`, and prints warnings as they occur.
 pub(super) async fn call_with_bar(
@@ -15,10 +15,21 @@ pub(super) async fn call_with_bar(
     wanted: bool,
     console: &mut Console,
 ) -> Result<Results, CommandError> {
+    call_with_bar_on(Recipients::Found, client, request, wanted, console).await
+}
+
+/// Does the same as [`call_with_bar`], on nodes that may not have shown their regions.
+pub(super) async fn call_with_bar_on(
+    recipients: Recipients,
+    client: &mut Client,
+    request: &Call<'_>,
+    wanted: bool,
+    console: &mut Console,
+) -> Result<Results, CommandError> {
     let template = "{pos} / {len}  {elapsed:>4} [{bar:50}] {percent:>3}%";
     let bar = new_bar(template, request.nodes.map_or(1, <[_]>::len), wanted, console);
     bar.tick();
-    let results = call(client, request, &mut |progress| match progress {
+    let results = call_on(recipients, client, request, &mut |progress| match progress {
         Progress::Answer(stats) => {
             bar.set_position((stats.discovered - stats.no_responses.len()) as u64);
         }

@@ -51,6 +51,17 @@ pub enum Next {
     Stopped,
 }
 
+/// An event of an exchange, or a reply to another request that the client has sent meanwhile.
+#[derive(Debug)]
+pub(crate) enum Heard {
+    Own(Next),
+    Other {
+        sender: String,
+        /// The region of that node; `None` if its reply has passed no gateway.
+        region: Option<String>,
+    },
+}
+
 /// The recipients of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Targets<'a> {
@@ -281,31 +292,57 @@ impl Exchange<'_> {
     /// Returns an error if the broker rejected an operation, or if the connection has closed.
     pub async fn next(&mut self, deadline: Instant) -> Result<Next, ConnectionError> {
         loop {
+            if let Heard::Own(next) = self.next_or(None, deadline).await? {
+                return Ok(next);
+            }
+        }
+    }
+
+    /// Does the same as [`Self::next`], but also returns the replies on another subscription.
+    pub(crate) async fn next_or(
+        &mut self,
+        other: Option<SubscriptionId>,
+        deadline: Instant,
+    ) -> Result<Heard, ConnectionError> {
+        loop {
             let heard = match self.deferred.pop_front() {
                 Some(heard) => heard,
                 None => tokio::select! {
                     biased;
-                    () = self.client.stop.cancelled() => return Ok(Next::Stopped),
+                    () = self.client.stop.cancelled() => return Ok(Heard::Own(Next::Stopped)),
                     heard = self.client.connection.next() => heard?,
-                    () = sleep_until(deadline) => return Ok(Next::TimedOut),
+                    () = sleep_until(deadline) => return Ok(Heard::Own(Next::TimedOut)),
                 },
             };
             match heard {
-                ConnectionEvent::Trouble(trouble) => return Ok(Next::Trouble(trouble)),
+                ConnectionEvent::Trouble(trouble) => return Ok(Heard::Own(Next::Trouble(trouble))),
                 ConnectionEvent::QuestionDenied => {}
                 // Without this check, a continuous flood of messages would keep the client
-                // listening past the deadline.
-                ConnectionEvent::Message { at, .. } if at > deadline => return Ok(Next::TimedOut),
+                // listening past the deadline. The caller may go on with a later one.
+                ConnectionEvent::Message { at, .. } if at > deadline => {
+                    self.deferred.push_front(heard);
+                    return Ok(Heard::Own(Next::TimedOut));
+                }
                 ConnectionEvent::Message { at, subscription, payload, origin } => {
                     if Some(subscription) == self.subscription {
-                        return Ok(self.client.read_reply(at, payload, origin.as_ref()));
+                        return Ok(Heard::Own(self.client.read_reply(
+                            at,
+                            payload,
+                            origin.as_ref(),
+                        )));
+                    }
+                    if Some(subscription) == other
+                        && let Ok(reply) = Transport::decode(payload)
+                    {
+                        let sender = reply.sender().unwrap_or_default().to_owned();
+                        return Ok(Heard::Other { sender, region: origin.map(|it| it.region) });
                     }
                 }
             }
         }
     }
 
-    /// Lends the client for a question to the gateways between two batches. Replies that arrive meanwhile
+    /// Lends the client for a question to the gateways. Replies that arrive meanwhile
     /// belong in the queue, from which [`Self::next`] takes them.
     pub(crate) fn lend_client(&mut self) -> (&mut Client, &mut VecDeque<ConnectionEvent>) {
         (self.client, &mut self.deferred)

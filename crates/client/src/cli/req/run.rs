@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use super::super::discovery::{Found, Way};
 use super::super::job::OpenJob;
 use super::super::names::plain_names;
-use super::super::progress::call_with_bar;
+use super::super::progress::call_with_bar_on;
 use super::super::{CommandError, Verdict, end, job};
 use super::{ReqArgs, absent};
 use crate::cli::session::Session;
@@ -23,7 +23,7 @@ use crate::outcome::Run;
 use crate::reach::Audience;
 use crate::render::{self, Context, Show, Style};
 use crate::results::{Results, Stats};
-use crate::rpc::{Call, send_only};
+use crate::rpc::{Call, Recipients, send_only};
 
 /// The agent whose requests change nothing, so that they need no stored job.
 const HARMLESS_AGENT: &str = "rpcutil";
@@ -233,7 +233,9 @@ impl ReqArgs {
         }
         let bar = !self.no_progress && !self.is_terse();
         let mut results = if is_service || !nodes.is_empty() {
-            call_with_bar(session.client, &request, bar, session.console).await?
+            let recipients =
+                if found.have_answered { Recipients::Found } else { Recipients::Named };
+            call_with_bar_on(recipients, session.client, &request, bar, session.console).await?
         } else {
             self.empty_results()
         };

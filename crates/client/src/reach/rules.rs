@@ -1,0 +1,191 @@
+//! Tells an export rule from silence, while a request waits for nodes that were only named.
+//!
+//! A name does not show the region of its node. So if nodes stay silent, and a rule of the client's region
+//! keeps the action from some region, they get a ping. Its answers show where they are. The request has
+//! left by then, so nodes that answer in time cost nothing.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use antiphon_broker::SubscriptionId;
+use antiphon_wire::reach::Intent;
+use antiphon_wire::{Collective, Filter, Identity};
+use tokio::time::{Instant, timeout};
+
+use super::{Finding, about_routes};
+use crate::client::{Exchange, ExchangeError, Heard, Next, Targets};
+use crate::discovery::{ANSWERS_MAX, send_ping};
+use crate::text::{clean_line, some_nodes};
+
+/// The silence after which the gateways are asked for their rules.
+const ASK_AFTER: Duration = Duration::from_millis(250);
+/// The time limit for that question, because the replies to the request wait meanwhile.
+const ASK_TIMEOUT: Duration = Duration::from_millis(250);
+/// The time after the ping from which a node that ignores it may be behind the rule too.
+const PING_WAIT: Duration = Duration::from_secs(1);
+/// The maximum number of regions to name.
+const NAMED: usize = 20;
+
+/// The search for export rules during one request without batches.
+pub(crate) struct RuleWatch<'a> {
+    collective: &'a Collective,
+    agent: &'a str,
+    action: &'a str,
+    stage: Stage,
+}
+
+enum Stage {
+    /// The nodes have until this time before the gateways are asked. It is `None` until the request has left.
+    Waiting(Option<Instant>),
+    Pinged(Ping),
+    /// No rule applies, or the gateways have not answered.
+    Over,
+}
+
+/// The ping to the silent nodes. The sets of nodes have only those.
+struct Ping {
+    /// The subscription for its answers; `None` if it could not be signed.
+    answers: Option<SubscriptionId>,
+    excluded: BTreeSet<String>,
+    unanswered: BTreeSet<String>,
+    behind_rule: BTreeSet<String>,
+    /// The excluded regions that the user has been told of.
+    named: BTreeSet<String>,
+    /// The time at which the other ones are named, if a silent node has not answered the ping by then.
+    name_at: Option<Instant>,
+}
+
+impl<'a> RuleWatch<'a> {
+    pub(crate) fn new(collective: &'a Collective, agent: &'a str, action: &'a str) -> Self {
+        Self { collective, agent, action, stage: Stage::Waiting(None) }
+    }
+
+    /// Waits for the next reply like [`Exchange::next`]. Returns a rule as trouble, and times out at once
+    /// if all `silent` nodes are behind one.
+    pub(crate) async fn next(
+        &mut self,
+        exchange: &mut Exchange<'_>,
+        silent: &BTreeSet<String>,
+        until: Instant,
+    ) -> Result<Next, ExchangeError> {
+        loop {
+            let ping = match &mut self.stage {
+                Stage::Over => return Ok(exchange.next(until).await?),
+                Stage::Waiting(due) => {
+                    let due = *due.get_or_insert_with(|| Instant::now() + ASK_AFTER);
+                    let next = exchange.next(due.min(until)).await?;
+                    if !matches!(next, Next::TimedOut) || due >= until {
+                        return Ok(next);
+                    }
+                    let ping = self.ping(exchange, silent, until).await;
+                    self.stage = ping.map_or(Stage::Over, Stage::Pinged);
+                    continue;
+                }
+                Stage::Pinged(ping) if silent.is_subset(&ping.behind_rule) => {
+                    return Ok(Next::TimedOut);
+                }
+                Stage::Pinged(ping) => ping,
+            };
+            let wake = ping.name_at.map_or(until, |at| at.min(until));
+            let where_to = match exchange.next_or(ping.answers, wake).await? {
+                Heard::Other { sender, region } => ping.on_answer(&sender, region),
+                Heard::Own(Next::TimedOut) if ping.name_at.take().is_some() => {
+                    ping.on_silence(silent)
+                }
+                Heard::Own(next) => return Ok(next),
+            };
+            if let Some(where_to) = where_to {
+                let Self { agent, action, .. } = self;
+                let rule =
+                    format!("your region's policy does not export {agent} {action} to {where_to}");
+                return Ok(Next::Trouble(rule));
+            }
+        }
+    }
+
+    /// Returns the subscription that the caller has to end, if a ping was sent.
+    pub(crate) fn into_subscription(self) -> Option<SubscriptionId> {
+        match self.stage {
+            Stage::Pinged(ping) => ping.answers,
+            Stage::Waiting(_) | Stage::Over => None,
+        }
+    }
+
+    /// Pings the silent nodes, if a rule keeps the action from some region.
+    async fn ping(
+        &self,
+        exchange: &mut Exchange<'_>,
+        silent: &BTreeSet<String>,
+        until: Instant,
+    ) -> Option<Ping> {
+        let excluded = self.excluded(exchange, self.agent, Some(self.action)).await?;
+        if excluded.is_empty() {
+            return None;
+        }
+        // A node that the ping cannot reach may be busy with the action. Its silence is no news until the end.
+        let unpinged = self.excluded(exchange, "discovery", None).await;
+        let is_telling = unpinged.is_some_and(|regions| regions.is_subset(&excluded));
+        let nodes: Vec<_> =
+            silent.iter().filter_map(|node| node.parse::<Identity>().ok()).collect();
+        let (client, _) = exchange.lend_client();
+        // The gateways are asked about the action afterwards, not about this ping.
+        let action = client.last_sent.take();
+        let sent =
+            send_ping(client, self.collective, &Filter::default(), Targets::Nodes(&nodes)).await;
+        let answers = sent.ok().and_then(|(ping, _)| ping.into_subscription());
+        client.last_sent = action;
+        let is_telling = is_telling && answers.is_some();
+        Some(Ping {
+            answers,
+            excluded,
+            unanswered: silent.clone(),
+            behind_rule: BTreeSet::new(),
+            named: BTreeSet::new(),
+            name_at: Some(if is_telling { Instant::now() + PING_WAIT } else { until }),
+        })
+    }
+
+    /// Returns the regions from which export rules keep a request, or `None` if no gateway answers in time.
+    async fn excluded(
+        &self,
+        exchange: &mut Exchange<'_>,
+        agent: &str,
+        action: Option<&str>,
+    ) -> Option<BTreeSet<String>> {
+        let (client, deferred) = exchange.lend_client();
+        let caller = client.signer().caller().to_string();
+        let intent = Intent { caller, agent: agent.to_owned(), action: action.map(str::to_owned) };
+        let mut defer = |event| {
+            if deferred.len() < ANSWERS_MAX {
+                deferred.push_back(event);
+            }
+        };
+        match timeout(ASK_TIMEOUT, about_routes(client, intent, self.collective, &mut defer)).await
+        {
+            Ok(Ok(Finding::Judged(routes))) => Some(routes.excluded_regions()),
+            Ok(Ok(Finding::Unanswered(_) | Finding::Unneeded) | Err(_)) | Err(_) => None,
+        }
+    }
+}
+
+impl Ping {
+    /// Notes a node's answer. Returns the end of a warning, if it is the first from an excluded region.
+    fn on_answer(&mut self, node: &str, region: Option<String>) -> Option<String> {
+        let node = self.unanswered.take(node)?;
+        let region = region.filter(|region| self.excluded.contains(region))?;
+        let text = format!("region {}, where {node} is", clean_line(&region));
+        self.behind_rule.insert(node);
+        self.named.insert(region).then_some(text)
+    }
+
+    /// Returns the end of a warning, if a node has answered neither the request nor the ping.
+    fn on_silence(&mut self, silent: &BTreeSet<String>) -> Option<String> {
+        let node = silent.intersection(&self.unanswered).next()?;
+        let unnamed: Vec<_> =
+            self.excluded.difference(&self.named).map(|it| clean_line(it)).collect();
+        let regions = some_nodes(unnamed.iter().map(AsRef::as_ref), NAMED);
+        let noun = if unnamed.len() == 1 { "region" } else { "regions" };
+        (!unnamed.is_empty())
+            .then(|| format!("{noun} {regions}, where {node} may be: it answers no ping either"))
+    }
+}
