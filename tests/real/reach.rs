@@ -1,6 +1,7 @@
 //! Exit code 0 means that every region got the request, also for a user without admin rights.
 
 mod counted;
+mod early;
 mod expected;
 mod listed;
 pub(crate) mod user;

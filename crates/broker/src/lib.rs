@@ -94,7 +94,8 @@ pub use config::{BrokerConfig, ConfigError, TlsOptions};
 pub use memory::MemoryBroker;
 pub use monitor::{
     ClosedConnection, Coverage, Listener, MonitorError, MonitorPages, MonitorUrl, MonitorUrlError,
-    MonitoredConnection, Monitors, Question, Routez, ServerState, Subscriber, Varz, VarzCluster,
+    MonitoredConnection, Monitors, Question, Routez, ServerState, ServerSubscribers, Subscriber,
+    Varz, VarzCluster,
 };
 pub use port::{
     BarrierId, BrokerCommand, BrokerEvent, Delivery, Headers, Operation, Publication,

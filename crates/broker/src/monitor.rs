@@ -26,6 +26,7 @@ mod leaves;
 mod pages;
 mod question;
 mod splits;
+mod subscribers;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -58,6 +59,7 @@ pub use self::{
     glance::ServerState,
     pages::{MonitorError, MonitorPages},
     question::{Listener, Question},
+    subscribers::ServerSubscribers,
 };
 use crate::{config::TlsOptions, port::ServerInfo};
 
@@ -183,16 +185,19 @@ pub struct Subscriber<'a> {
 
 impl<'a> Subscriber<'a> {
     fn of(connection: &'a MonitoredConnection, server: &'a str, varz: &'a Varz) -> Self {
-        // A server has one id, even if several monitors lead to it.
-        let id = (&varz.server_id, connection.cid);
         Self {
             server,
             server_id: &varz.server_id,
-            connection: Some(BuildHasherDefault::<DefaultHasher>::default().hash_one(id)),
+            connection: Some(connection_number(varz, connection.cid)),
             since: connection.start,
             subjects: &connection.subscriptions_list,
         }
     }
+}
+
+/// Returns the value for [`Subscriber::connection`]. A server has one id, even if several monitors lead to it.
+fn connection_number(server: &Varz, cid: u64) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one((&server.server_id, cid))
 }
 
 /// A connection that has ended.

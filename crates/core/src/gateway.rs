@@ -152,8 +152,7 @@ impl Gateway {
         if let Event::ClientAsked { question, reply_to } = event {
             return self.answer_client(question, reply_to, now);
         }
-        let before = std::mem::replace(&mut self.now, now);
-        self.follow_clock(before);
+        self.set_time(now);
         let is_sign_of_life = matches!(&event, Event::Link(fact) if fact.is_sign_of_life());
         let is_gathering = matches!(&event, Event::FromBroker(message)
             if message.more || !self.traffic.reply_batches.is_empty());
@@ -191,6 +190,11 @@ impl Gateway {
         self.peers.at(link)?.line().rtt()
     }
 
+    fn set_time(&mut self, now: Now) {
+        let before = std::mem::replace(&mut self.now, now);
+        self.follow_clock(before);
+    }
+
     fn on_event(&mut self, event: Event) {
         match event {
             Event::Tick => self.ledger.read_contents(),
@@ -221,6 +225,9 @@ impl Gateway {
                 self.hints.on_interest_read(reading, &self.config, self.now)
             }
             Event::InterestAnswered(answer) => self.on_interest(answer),
+            Event::AttendanceChecked { check, servers } => {
+                self.on_attendance_checked(check, servers)
+            }
             Event::ServicesFound(services) => self.hints.on_services_found(services, self.now),
             Event::NodesListed(list) => self.nodes.on_listed(list),
             Event::DisconnectedCounted(_) => {}

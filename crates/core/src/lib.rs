@@ -47,8 +47,8 @@ pub use model::control::{
     SealedMessage,
 };
 pub use model::count::{
-    COUNTED_ADDRESS_BYTES_MAX, COUNTED_SIBLINGS_MAX, CountBody, CountMessage, CountQuery,
-    CountReport, CountedSibling, NamesRoute,
+    AttendanceReport, COUNTED_ADDRESS_BYTES_MAX, COUNTED_SIBLINGS_MAX, CountBody, CountMessage,
+    CountQuery, CountReport, CountedSibling, NamesRoute,
 };
 pub use model::decision::{Candidate, Rejection, Verdict};
 pub use model::drain::{DrainEnd, DrainStart};

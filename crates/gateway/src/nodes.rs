@@ -15,7 +15,7 @@ use antiphon_errors::with_sources;
 use antiphon_host::disk;
 use antiphon_nodes::{NodeCounts, NodeList, NodesQuery, NodesView};
 use antiphon_text::replace_file;
-use antiphon_wire::reach::{NamesPage, NamesQuery};
+use antiphon_wire::reach::{NamesPage, NamesQuery, Scope, Senders};
 use tokio::{
     sync::watch,
     task::spawn_blocking,
@@ -150,6 +150,16 @@ impl Nodes {
     /// Returns the known nodes that a discovery may have missed. This takes milliseconds.
     pub(crate) fn names(&self, query: &NamesQuery) -> NamesPage {
         self.list().names(query, self.clock.now())
+    }
+
+    /// See [`NodeList::confirm`]. This takes milliseconds.
+    pub(crate) fn confirm(
+        &self,
+        server: &str,
+        scope: &Scope,
+        subscribers: &[Vec<u64>],
+    ) -> Option<Senders> {
+        self.list().confirm(server, scope, subscribers, self.clock.now())
     }
 
     /// Returns the summary of the known nodes. This takes milliseconds.

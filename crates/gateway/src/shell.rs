@@ -389,6 +389,11 @@ impl Shell {
                     interest.ask(question, subject);
                 }
             }
+            Action::CheckAttendance { check, scope } => {
+                if !self.interest.as_ref().is_some_and(|it| it.check_attendance(check, scope)) {
+                    return Some(Event::AttendanceChecked { check, servers: None });
+                }
+            }
             Action::PublishBeacon { subject, beacon } => self.publish_beacon(subject, beacon),
             Action::Originate { draft } => return self.originate(draft),
             Action::SignOrder { entry } => return Some(self.sign_order(entry)),

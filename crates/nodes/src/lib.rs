@@ -22,7 +22,7 @@ mod view;
 
 pub use antiphon_wire::reach::{NamesPage, NamesQuery};
 pub use cluster::{Reading, ServerGlance};
-pub use list::{DismissError, FoundNode, NodeList};
+pub use list::{DismissError, FoundNode, NodeList, attendance_subjects};
 pub use schedule::{COPY_INTERVAL, GLANCE_INTERVAL};
 pub use view::{
     Ending, ListDetails, NodeCounts, NodeDetails, NodeState, NodeView, NodesQuery, NodesView,

@@ -1,5 +1,6 @@
 //! The list in memory, the events of nodes, and the dates in the list.
 
+mod attendance;
 mod copies;
 mod dismissal;
 mod known;
@@ -16,7 +17,7 @@ use std::{
 use antiphon_core::{GatewayId, KNOWN_FOR_DEFAULT, Now};
 
 use self::copies::Source;
-pub use self::{dismissal::DismissError, reading::FoundNode};
+pub use self::{attendance::attendance_subjects, dismissal::DismissError, reading::FoundNode};
 use crate::{
     NodeCounts, NoticeKind,
     calendar::Calendar,

@@ -1,3 +1,4 @@
+mod attendance;
 mod known;
 mod siblings;
 

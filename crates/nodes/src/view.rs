@@ -1,6 +1,6 @@
 //! Questions for the list of nodes, and the answers. The stored list consists of the same pages.
 //!
-//! Gateways of 0.5.0 reject unknown states, and ignore unknown fields.
+//! Gateways of earlier releases reject unknown states, and ignore unknown fields.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -3,16 +3,27 @@
 use std::time::Duration;
 
 use antiphon_core::{
-    COUNTED_ADDRESS_BYTES_MAX, COUNTED_SIBLINGS_MAX, CountBody, CountMessage, CountQuery,
-    CountReport, CountedSibling, Incarnation,
+    AttendanceReport, COUNTED_ADDRESS_BYTES_MAX, COUNTED_SIBLINGS_MAX, CountBody, CountMessage,
+    CountQuery, CountReport, CountedSibling, Incarnation,
 };
-use antiphon_wire::reach::{Scope, Senders, Tally};
+use antiphon_wire::reach::{ConfirmedServers, Scope, Senders, Tally};
 
 use crate::{
     FieldError,
     field::{each, micros, name, nested, required, small_number, text},
-    v1::{self, count::Body},
+    v1::{self, control_message, count::Body},
 };
+
+/// Puts a message into the field for its body. A gateway of 0.6.0 ignores an unknown field, but would
+/// reject a count with an unknown body.
+pub(crate) fn encode(message: &CountMessage) -> control_message::Body {
+    match message.body {
+        CountBody::Query(_) | CountBody::Report(_) => control_message::Body::Count(message.into()),
+        CountBody::AttendanceCall(_) | CountBody::AttendanceReport(_) => {
+            control_message::Body::Attendance(message.into())
+        }
+    }
+}
 
 impl From<&CountMessage> for v1::Count {
     fn from(message: &CountMessage) -> Self {
@@ -23,6 +34,11 @@ impl From<&CountMessage> for v1::Count {
                 scope: query.scope.as_ref().map(Into::into),
             }),
             CountBody::Report(report) => Body::Report(report.into()),
+            CountBody::AttendanceCall(scope) => Body::AttendanceCall(scope.into()),
+            CountBody::AttendanceReport(report) => Body::AttendanceReport(v1::AttendanceReport {
+                servers: report.servers.as_ref().map(Into::into),
+                tally: report.tally.map(Into::into),
+            }),
         };
         Self {
             from: message.from.to_string(),
@@ -46,6 +62,16 @@ impl TryFrom<v1::Count> for CountMessage {
                 scope: query.scope.map(|scope| nested("query.scope", scope)).transpose()?,
             }),
             Body::Report(report) => CountBody::Report(nested("report", report)?),
+            Body::AttendanceCall(scope) => {
+                CountBody::AttendanceCall(nested("attendance_call", scope)?)
+            }
+            Body::AttendanceReport(report) => CountBody::AttendanceReport(AttendanceReport {
+                servers: report
+                    .servers
+                    .map(|it| nested("attendance_report.servers", it))
+                    .transpose()?,
+                tally: report.tally.map(Into::into),
+            }),
         };
         Ok(Self {
             from: name("from", &message.from)?,
@@ -99,6 +125,35 @@ impl TryFrom<v1::CountReport> for CountReport {
             has_left: report.has_left,
             siblings: each("siblings", report.siblings, COUNTED_SIBLINGS_MAX, sibling)?,
             tally: report.tally.map(Into::into),
+        })
+    }
+}
+
+impl From<&ConfirmedServers> for v1::ConfirmedServers {
+    fn from(servers: &ConfirmedServers) -> Self {
+        let server = |(id, nodes): (&String, &Senders)| v1::ConfirmedServer {
+            id: id.clone(),
+            nodes: nodes.nodes,
+            checksum: nodes.checksum,
+        };
+        Self {
+            confirmed: servers.nodes.iter().map(server).collect(),
+            named: servers.named.iter().cloned().collect(),
+        }
+    }
+}
+
+impl TryFrom<v1::ConfirmedServers> for ConfirmedServers {
+    type Error = FieldError;
+
+    fn try_from(servers: v1::ConfirmedServers) -> Result<Self, FieldError> {
+        let server_id = |id| text("id", id, Self::ID_BYTES_MAX);
+        let server = |v1::ConfirmedServer { id, nodes, checksum }| {
+            Ok((server_id(id)?, Senders { nodes, checksum }))
+        };
+        Ok(Self {
+            nodes: each("confirmed", servers.confirmed, Self::SERVERS_MAX, server)?,
+            named: each("named", servers.named, Self::SERVERS_MAX, server_id)?,
         })
     }
 }

@@ -65,6 +65,7 @@ fn carried(message: Bytes) -> Result<Option<Control>, FieldError> {
                 | Body::Question(_)
                 | Body::Answer(_)
                 | Body::Count(_)
+                | Body::Attendance(_)
                 | Body::RollCall(_)
                 | Body::RollAnswer(_)
         )

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use antiphon_wire::reach::{
-    Count, Delivery, Nodes, ReachAnswer, RegionReport, Sibling, Tally, Unasked,
+    Attendance, Count, Delivery, Nodes, ReachAnswer, RegionReport, Sibling, Tally, Unasked,
 };
 
 use crate::known::Source;
@@ -227,6 +227,28 @@ impl Answers {
             }
         }
         regions.into_values()
+    }
+
+    /// Returns the attendance of the client's region, and of those to which a gateway has sent its discovery.
+    pub(crate) fn attendance(&self) -> BTreeMap<&str, Attendance> {
+        let mut own_parts: BTreeMap<&str, Vec<&Attendance>> = BTreeMap::new();
+        let mut regions = BTreeMap::new();
+        for Received { answer, .. } in self.latest.values() {
+            let own = answer.region.as_deref().unwrap_or_default();
+            // A gateway of 0.6.0 has no part.
+            let part = answer.attendance.get(own).unwrap_or(&Attendance::Unknown);
+            let silent = self.silent_siblings().map(|sibling| match sibling.heard_ms {
+                Some(_) => &Attendance::Awaited,
+                None => &Attendance::Unknown,
+            });
+            own_parts.entry(own).or_default().extend(silent.chain([part]));
+            let others = answer.attendance.iter().filter(|(region, _)| *region != own);
+            regions.extend(others.map(|(region, result)| (region.as_str(), result.clone())));
+        }
+        let own =
+            own_parts.into_iter().map(|(region, parts)| (region, Attendance::of_region(parts)));
+        regions.extend(own);
+        regions
     }
 
     /// Returns true if a count cannot be scheduled for good, because the region's receipt is not in.

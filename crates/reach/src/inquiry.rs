@@ -5,6 +5,7 @@
 //! the end, because a gateway may have been lost in the meantime.
 
 mod attempt;
+mod early_end;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,6 +16,7 @@ use antiphon_wire::RequestId;
 use antiphon_wire::reach::{Answer, Question, ReachQuestion, Scope, SenderHash};
 
 use self::attempt::{Attempt, DOUBT_WAIT, FIRST_ANSWER_WAIT, LEAD, OVERTIME_MAX};
+use self::early_end::EarlyEnd;
 use crate::answers::Received;
 use crate::arrivals::Arrivals;
 use crate::judge::Observed;
@@ -51,6 +53,7 @@ pub struct Inquiry {
     attempt: Attempt,
     /// The comparison with the regions' lists, if the request is a search.
     known: Option<KnownNodes>,
+    early_end: EarlyEnd,
 }
 
 impl Inquiry {
@@ -73,6 +76,7 @@ impl Inquiry {
             attempt: Attempt::new(&asker, sent, now),
             asker,
             known: None,
+            early_end: EarlyEnd::Off,
         }
     }
 
@@ -85,9 +89,18 @@ impl Inquiry {
         self
     }
 
+    /// Lets a search end once every node that got it has answered. With a filter, silence is an answer too.
+    /// Nodes behind a Federation Broker are in no list.
+    pub(crate) fn allow_early_end(&mut self) {
+        if self.observed.audience != Audience::Selected && !self.observed.is_federated {
+            self.early_end = EarlyEnd::Possible;
+        }
+    }
+
     /// Continues with a repetition of the request. The replies so far still count, except for those
     /// of regions in doubt, whose other replies may have been swallowed.
     pub(crate) fn repeat(&mut self, sent: Sent, now: Duration) {
+        self.give_up_early_end();
         let judgement = self.judge();
         for missing in judgement.missing().regions {
             self.observed.answered.remove(&missing.region);
@@ -170,8 +183,11 @@ impl Inquiry {
     /// Notes the reply of a node, with the region that a gateway has put on it.
     pub(crate) fn on_reply(&mut self, sender: &str, origin: Option<&Origin>, at: Duration) {
         let sender = SenderHash::of(sender);
-        if let Some(known) = &mut self.known {
-            known.on_reply(sender, origin.map(|origin| origin.region.as_str()), at);
+        if let Some(known) = &mut self.known
+            && known.on_reply(sender, origin.map(|origin| origin.region.as_str()), at)
+            && self.early_end.on_new_node()
+        {
+            self.attempt.review_at = at;
         }
         let Some(origin) = origin else {
             self.observed.has_local_reply = true;
@@ -202,7 +218,10 @@ impl Inquiry {
         }
         if self.attempt.is_interrupted {
             judgement.add_interruption();
-        } else if !self.attempt.is_final(as_of) && !judgement.has_mute_gateway() {
+        } else if !self.attempt.is_final(as_of)
+            && self.early_end != EarlyEnd::Proven
+            && !judgement.has_mute_gateway()
+        {
             judgement.add_unknown("the gateways have stopped answering");
         }
         Finding::Judged(Box::new(judgement))
@@ -216,7 +235,12 @@ impl Inquiry {
         }
         let judgement = self.judge();
         self.attempt.follow_delays(&judgement, now);
-        self.review_regions(&judgement, now).or_sooner(self.review_nodes(&judgement, now))
+        let early = self.review_early_end(&judgement, now);
+        if self.early_end == EarlyEnd::Proven {
+            return Step::End;
+        }
+        let regions = self.review_regions(&judgement, now);
+        regions.or_sooner(self.review_nodes(&judgement, now)).or_sooner(early)
     }
 
     /// Returns the next step for the names of missed nodes, and for known nodes that answer late.
@@ -337,6 +361,7 @@ impl Dialogue for Inquiry {
             federations: self.asker.federations.clone(),
             scope: self.known.as_ref().map(|known| known.scope().clone()),
             reads_zlib: true,
+            wants_attendance: self.early_end.wants_attendance(),
         })
     }
 

@@ -39,6 +39,8 @@ pub(crate) struct Observed {
     pub(crate) arrivals: Arrivals,
     /// The regions whose replies to an earlier ping were complete.
     pub(crate) whole: BTreeSet<String>,
+    /// True if the replies match the attendance of all regions, so that their counts are not needed.
+    pub(crate) has_all_replies: bool,
     /// True if a reply came without passing a gateway.
     pub(crate) has_local_reply: bool,
     /// A gateway that may have carried the request, but cannot answer questions.

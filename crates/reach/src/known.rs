@@ -44,6 +44,15 @@ pub(crate) struct Statement {
     pub(crate) failed_sibling: Option<FailedSibling>,
 }
 
+impl Statement {
+    /// Returns true if the region has whole lists, and each has this number of connected nodes.
+    pub(crate) fn lists_exactly(&self, connected: u64) -> bool {
+        let fits =
+            |(_, tally): &(Source, Tally)| !tally.is_partial && tally.connected() == connected;
+        !self.tallies.is_empty() && self.tallies.iter().all(fits)
+    }
+}
+
 /// A gateway of the client's region that may have died with its broker, whose nodes would then be missing.
 #[derive(Debug)]
 pub(crate) struct FailedSibling {
@@ -126,8 +135,39 @@ impl KnownNodes {
         &self.scope
     }
 
-    pub(crate) fn on_reply(&mut self, sender: SenderHash, region: Option<&str>, at: Duration) {
-        self.replies.add(sender, region, at);
+    /// Notes a reply. Returns true if it is the first of this node from this region.
+    pub(crate) fn on_reply(
+        &mut self,
+        sender: SenderHash,
+        region: Option<&str>,
+        at: Duration,
+    ) -> bool {
+        self.replies.add(sender, region, at)
+    }
+
+    /// Returns the nodes that have answered from a region or, for `None`, without passing a gateway.
+    pub(crate) fn answered_from(&self, region: Option<&str>) -> Senders {
+        let replies =
+            region.map_or(Some(&self.replies.local), |name| self.replies.remote.get(name));
+        replies.map(|replies| replies.summary).unwrap_or_default()
+    }
+
+    /// Returns the sum of the numbers of nodes that have answered from each region.
+    pub(crate) fn answered(&self) -> u64 {
+        let all = self.replies.remote.values().chain([&self.replies.local]);
+        all.map(|replies| replies.summary.nodes).sum()
+    }
+
+    /// Forgets all names, so that they are fetched again.
+    pub(crate) fn forget_names(&mut self) {
+        self.lists_mut().for_each(List::drop_fetch);
+        self.names = 0;
+    }
+
+    /// Returns true if names were refused, or have not arrived in time.
+    pub(crate) fn has_failed_fetch(&self) -> bool {
+        let lists = self.regions.values().flat_map(|region| &region.lists);
+        lists.filter_map(List::fetch).any(Fetch::has_failed)
     }
 
     /// Lets the repetition of a ping ask again for the names that have not arrived.
@@ -280,7 +320,7 @@ impl Replies {
         }
     }
 
-    fn add(&mut self, sender: SenderHash, region: Option<&str>, at: Duration) {
+    fn add(&mut self, sender: SenderHash, region: Option<&str>, at: Duration) -> bool {
         self.first.entry(sender).or_insert(at);
         if let Some(name) = region
             && self.remote.len() < REGIONS_MAX
@@ -289,12 +329,13 @@ impl Replies {
             self.remote.insert(name.to_owned(), RegionReplies::default());
         }
         let replies = region.map_or(Some(&mut self.local), |name| self.remote.get_mut(name));
-        if let Some(replies) = replies
-            && replies.nodes.insert(sender)
-        {
+        let Some(replies) = replies else { return false };
+        let is_new = replies.nodes.insert(sender);
+        if is_new {
             replies.summary = replies.summary.with(sender);
             replies.latest = at;
         }
+        is_new
     }
 
     fn of(&self, name: &str, region: &Region) -> Option<&RegionReplies> {

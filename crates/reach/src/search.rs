@@ -109,6 +109,7 @@ impl Search {
             earlier: BTreeSet::new(),
         };
         search.inquiry.listen_until(search.end);
+        search.inquiry.allow_early_end();
         search.check_awaited();
         // Named nodes usually all answer, and the whole fleet then need not be asked.
         if search.wants_companion && search.awaited.is_empty() {

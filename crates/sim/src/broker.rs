@@ -20,6 +20,9 @@ use crate::{chance::Chance, world::Slot};
 /// The default one-way delay between a broker and its gateways, nodes and clients.
 const NEAR: Duration = Duration::from_micros(200);
 
+/// The agent that searches look for.
+pub(crate) const SEARCHED_AGENT: &str = "puppet";
+
 /// The id of a gateway's connection to its broker. Each reconnect creates a new one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ConnectionId(pub(crate) u64);
@@ -38,7 +41,7 @@ pub(crate) struct Broker {
     pub(crate) answer_bytes: usize,
     /// The maximum payload, in bytes.
     pub(crate) max_payload: u64,
-    /// The nodes. All of them run every agent in every collective.
+    /// The nodes. All are in every collective, and most run every agent.
     pub(crate) nodes: Nodes,
     /// The agents that the monitoring port lists.
     pub(crate) agents: Vec<&'static str>,
@@ -83,7 +86,11 @@ pub(crate) struct Nodes {
     all: Vec<Identity>,
     /// The time at which each has connected.
     since: BTreeMap<Identity, Duration>,
-    /// The number of times that one has connected or disconnected.
+    /// Those that lack the [`SEARCHED_AGENT`].
+    without_agent: BTreeSet<Identity>,
+    /// Those that answer as late as a search allows.
+    pub(crate) slow: BTreeSet<Identity>,
+    /// The number of times that one has connected, disconnected or changed its agents.
     pub(crate) changes: u64,
 }
 
@@ -344,12 +351,31 @@ impl Nodes {
         Self {
             since: all.iter().map(|node| (node.clone(), Duration::ZERO)).collect(),
             all,
-            changes: 0,
+            ..Self::default()
         }
     }
 
     pub(crate) fn has(&self, node: &Identity) -> bool {
         self.since.contains_key(node)
+    }
+
+    /// Returns true if a node has been connected since this time.
+    pub(crate) fn has_had_since(&self, node: &Identity, time: Duration) -> bool {
+        self.since.get(node).is_some_and(|since| *since <= time)
+    }
+
+    pub(crate) fn lacks_agent(&self, node: &Identity) -> bool {
+        self.without_agent.contains(node)
+    }
+
+    /// Stops or starts the [`SEARCHED_AGENT`] of a node, which keeps its connection.
+    pub(crate) fn set_without_agent(&mut self, node: &Identity, lacks: bool) {
+        if lacks {
+            self.without_agent.insert(node.clone());
+        } else {
+            self.without_agent.remove(node);
+        }
+        self.changes += 1;
     }
 
     /// Adds a node, unless it exists already.

@@ -106,6 +106,11 @@ pub(crate) fn number_of(text: &str) -> Option<u64> {
     u64::from_str_radix(id, 16).ok().filter(|_| id.len() == 32)
 }
 
+/// Returns the number of the request in a payload.
+pub(crate) fn request_number(payload: &Bytes) -> Option<u64> {
+    number_of(Transport::decode(payload.clone()).ok()?.request_head().ok()?.id.as_str())
+}
+
 /// Returns the reply of a node and its subject, or `None` if the node ignores the message.
 /// `bytes` returns the size of the answer, given the number of the request.
 pub(crate) fn node_reply(

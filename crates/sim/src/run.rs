@@ -281,6 +281,12 @@ fn perform(world: &mut World, act: &Act) {
         Act::StopNodes(nodes, stopped) => {
             nodes.iter().for_each(|node| world.set_stopped(node, *stopped));
         }
+        Act::SlowNodes(nodes, is_slow) => {
+            nodes.iter().for_each(|node| world.set_slow_node(node, *is_slow));
+        }
+        Act::WithoutAgent(nodes, lacks) => {
+            nodes.iter().for_each(|node| world.set_without_agent(node, *lacks));
+        }
         Act::StopServices(regions) => regions.iter().for_each(|region| world.stop_services(region)),
         Act::Deaf(region, deaf) => world.set_deaf(region, *deaf),
         Act::Forge(slots, member) => slots.iter().for_each(|slot| world.forge(*slot, member)),

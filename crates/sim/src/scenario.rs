@@ -320,6 +320,10 @@ pub struct StepSpec {
     pub disconnect: Option<Vec<String>>,
     /// Nodes that announce their stop, and with `for` their next start.
     pub stop_nodes: Option<Vec<String>>,
+    /// Nodes that answer only after 900 ms.
+    pub slow_nodes: Option<Vec<String>>,
+    /// Nodes that lack the agent that searches look for. With `for`, they gain it on the same connection.
+    pub without_agent: Option<Vec<String>>,
     /// Regions whose nodes stop their service agents.
     pub stop_services: Option<Vec<String>>,
     /// Regions whose clients do not read their messages.
@@ -479,7 +483,7 @@ pub struct ExpectSpec {
     pub from: Option<String>,
     /// The regions whose answers `complete` covers. Default: all.
     pub of: Option<Vec<String>>,
-    /// The maximum time until the last answer, for `complete`.
+    /// The maximum time until the last answer, for `complete`, or until each verdict, for `calm`.
     pub within: Option<Span>,
     /// The kind of an alarm that is raised.
     pub alarm: Option<String>,

@@ -136,6 +136,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::ServicesFound(services) => (28, services.len() as u64),
         Event::NodesListed(list) => (239, list.as_ref().map_or(0, |list| list.connected)),
         Event::DisconnectedCounted(counts) => (194, counts.len() as u64),
+        Event::AttendanceChecked { check, .. } => (240, check.0),
         Event::InterestAnswered(answer) => (27, answer.question.0),
     }
 }
@@ -179,6 +180,7 @@ fn action_words(action: &Action) -> (u64, u64) {
         Action::AboutBucket { message, .. } => (81, message.payload.len() as u64),
         Action::Answered { ticket, .. } => (49, *ticket),
         Action::ReadInterest { collectives, .. } => (51, collectives.len() as u64),
+        Action::CheckAttendance { check, .. } => (241, check.0),
         Action::AskInterest { question, .. } => (52, question.0),
     }
 }

@@ -56,7 +56,8 @@ pub enum Invariant {
     /// no reason, except for a node that has just moved from another region.
     Delivery,
     /// A search that ends with exit code 0 has found every connected node that would answer in time,
-    /// except in regions that it names or that a rule excludes.
+    /// except in regions that it names or that a rule excludes. One that ends before its timeout has found
+    /// every node that got it, stayed connected and answers in time.
     Verdict,
     /// The number of created units is the sum of those delivered, dropped, in doubt and pending. At
     /// the end, none is pending.

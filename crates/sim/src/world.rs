@@ -83,6 +83,8 @@ pub struct World {
     listed_regions: BTreeSet<RegionId>,
     rolling: Rolling,
     searches: Searches,
+    /// The numbers of the pings that only nodes with the searched agent answer.
+    agent_searches: BTreeSet<u64>,
     watch: Watch,
     trace: Trace,
     next_request: u64,
@@ -173,6 +175,7 @@ impl World {
             listed_regions: BTreeSet::new(),
             rolling: Rolling::default(),
             searches: Searches::new(),
+            agent_searches: BTreeSet::new(),
             watch: Watch::default(),
             trace: Trace::default(),
             next_request: 0,
@@ -436,6 +439,9 @@ impl World {
             }
             Action::AskInterest { question, subject } => {
                 self.send_to_broker(slot, BrokerCommand::AskInterest { question, subject });
+            }
+            Action::CheckAttendance { check, scope } => {
+                self.send_to_broker(slot, BrokerCommand::CheckAttendance { check, scope });
             }
             Action::AnswerClient { reply_to, answer, .. } => {
                 let answer = Box::new(antiphon_wire::reach::Answer::Reach(*answer));

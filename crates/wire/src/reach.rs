@@ -4,6 +4,7 @@
 //! [`SUBJECT`], with a [`reply_subject`]. Every gateway sends a [`ReachAnswer`] from its memory.
 //! Readers ignore unknown fields, so later releases may add fields, but no variants.
 
+mod attendance;
 mod count;
 mod known;
 mod messages;
@@ -12,6 +13,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::attendance::{Attendance, ConfirmedServers};
 pub use self::count::{COUNT_MARGIN, Count, SenderHash, Senders, Share};
 pub use self::known::{
     Digest, NamesAnswer, NamesPage, NamesQuery, NamesQuestion, PAGE_NAME_BYTES_MAX, Scope,
@@ -69,6 +71,17 @@ pub struct ReachQuestion {
     /// True if the answer may be compressed. Clients of 0.4.0 and 0.5.0 read only plain JSON.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reads_zlib: bool,
+    /// True if the client would end its discovery once all nodes in the `scope` have answered.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub wants_attendance: bool,
+}
+
+impl ReachQuestion {
+    /// Returns the nodes whose [`Attendance`] is wanted. A federated client gets none, because no
+    /// gateway sees the nodes behind a Federation Broker.
+    pub fn attendance_scope(&self) -> Option<&Scope> {
+        self.scope.as_ref().filter(|_| self.wants_attendance && self.federations.is_empty())
+    }
 }
 
 /// The work that a command has for nodes. Nothing in it is verified.
@@ -114,6 +127,10 @@ pub struct ReachAnswer {
     pub unasked: BTreeMap<String, Unasked>,
     /// The names in the question that stand for no region.
     pub unknown_federations: Vec<String>,
+    /// The gateway's part for its own region, and the result for each region to which it has sent the
+    /// discovery. Empty unless the client wants it, and from gateways of 0.6.0.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub attendance: BTreeMap<String, Attendance>,
 }
 
 /// The reason why a known region is not asked. If gateways differ, the later variant counts.

@@ -36,6 +36,11 @@ impl OwnAccount {
         state.is_current = false;
     }
 
+    /// Returns the id of the connection's server.
+    pub(super) fn server(&self) -> Option<String> {
+        self.state().connection.as_ref().map(|own| own.id.clone())
+    }
+
     /// Asks the caller's server for the account of the connection, unless that is known.
     pub(super) async fn look_up(&self, servers: &[MonitorUrl], tls: Option<&TlsOptions>) {
         let wanted = {

@@ -5,13 +5,13 @@
 mod nodes;
 mod reach;
 
-use antiphon_wire::reach::{NamesQuestion, ReachQuestion};
+use antiphon_wire::reach::{ConfirmedServers, NamesQuestion, ReachQuestion};
 
-use crate::{Action, Control, CountMessage, Gateway, NamesRoute, Now, gateway::view};
+use crate::{Action, Control, CountMessage, Gateway, NamesRoute, Now, QuestionId, gateway::view};
 
 impl Gateway {
     /// Answers a client's question. Any node may ask, so the state changes and the steps run only if
-    /// the question asks for the count of a discovery that this gateway has sent.
+    /// the question asks for the count of a discovery that this gateway has sent, or for attendance.
     pub(crate) fn answer_client(
         &mut self,
         question: Box<ReachQuestion>,
@@ -20,6 +20,18 @@ impl Gateway {
     ) -> Vec<Action> {
         let wanted = self.counting.wanted_count(&question, self.now);
         let mut actions = wanted.map(|event| self.handle(event, now)).unwrap_or_default();
+        if let Some(scope) = question.attendance_scope() {
+            self.set_time(now);
+            let calls = self.counting.on_attendance_wanted(
+                &question.request,
+                scope,
+                view!(self),
+                &self.ledger,
+            );
+            self.send_counts(calls);
+            self.settle();
+            actions.append(&mut self.actions);
+        }
         let answer = Box::new(self.reach(&question, now));
         actions.push(Action::AnswerClient { reply_to, question, answer });
         actions
@@ -56,6 +68,15 @@ impl Gateway {
         let following =
             self.counting.on_message(&message, view!(self), &self.siblings, &self.nodes);
         self.send_counts(following);
+    }
+
+    pub(crate) fn on_attendance_checked(
+        &mut self,
+        check: QuestionId,
+        servers: Option<ConfirmedServers>,
+    ) {
+        let reports = self.counting.on_attendance_checked(check, servers, view!(self), &self.nodes);
+        self.send_counts(reports);
     }
 
     pub(crate) fn update_counts(&mut self) {

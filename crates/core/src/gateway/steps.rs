@@ -103,6 +103,10 @@ const STEPS: &[Step] = &[
     step(Gateway::publish_events, Event),
     step(Gateway::send_queued, Event),
     step(Gateway::update_counts, Due(|it| it.counting.next_deadline())),
+    step(
+        |it| it.actions.extend(it.counting.next_check(it.now.mono)),
+        Due(|it| it.counting.checks_deadline()),
+    ),
     step(Gateway::ask_barrier, Event),
     step(Gateway::update_links, Due(|it| it.peers.next_deadline())),
     // If a link has just been lost or measured, update routes and adverts at once.

@@ -7,7 +7,7 @@ use std::{
 
 use antiphon_wire::{
     Collective,
-    reach::{ReachAnswer, ReachQuestion},
+    reach::{ReachAnswer, ReachQuestion, Scope},
 };
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -91,6 +91,14 @@ pub enum Action {
         question: QuestionId,
         /// A subject without wildcards.
         subject: String,
+    },
+    /// Compare the subscribers on the servers that this gateway reads with its list of nodes, then report
+    /// [`crate::Event::AttendanceChecked`]. The result is needed within a second.
+    CheckAttendance {
+        /// The id to report.
+        check: QuestionId,
+        /// The nodes that a discovery looks for.
+        scope: Scope,
     },
     /// Sign a beacon and publish it on the region's broker.
     PublishBeacon {

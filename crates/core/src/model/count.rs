@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antiphon_wire::{
     RequestId,
-    reach::{Scope, Senders, Tally},
+    reach::{ConfirmedServers, Scope, Senders, Tally},
 };
 use serde::{Deserialize, Serialize};
 
@@ -26,7 +26,8 @@ pub struct CountMessage {
     pub limit: u8,
     /// The id of the discovery.
     pub request: RequestId,
-    /// The age of the discovery for which the count is ordered. A report repeats that of its query.
+    /// The age of the discovery for which the count is ordered. A report repeats that of its query. Zero
+    /// in messages about attendance.
     pub age: Duration,
     /// The query or the report.
     pub body: CountBody,
@@ -39,6 +40,19 @@ pub enum CountBody {
     Query(CountQuery),
     /// A message from a gateway beside the nodes.
     Report(CountReport),
+    /// The order to check which nodes in a scope can have got the discovery, now that it has arrived.
+    AttendanceCall(Scope),
+    /// The result of that check.
+    AttendanceReport(AttendanceReport),
+}
+
+/// One gateway's part of its region's [`antiphon_wire::reach::Attendance`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AttendanceReport {
+    /// The servers that it reads; `None` unless it has confirmed them all.
+    pub servers: Option<ConfirmedServers>,
+    /// The known nodes in the call's scope; `None` without a list.
+    pub tally: Option<Tally>,
 }
 
 /// The order for a [`CountReport`]. It replaces an earlier one for the same replies.

@@ -8,7 +8,7 @@ use std::{
 
 use antiphon_wire::{
     Agent, Collective, RequestId,
-    reach::{ReachQuestion, Scope},
+    reach::{ConfirmedServers, ReachQuestion, Scope},
 };
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,8 @@ use crate::{
         frame::{Creator, Hello},
         hints::{InterestAnswer, InterestRead},
         id::{
-            BarrierId, Endpoint, GatewayId, Incarnation, LinkId, RegionId, SubscriptionId, TicketId,
+            BarrierId, Endpoint, GatewayId, Incarnation, LinkId, QuestionId, RegionId,
+            SubscriptionId, TicketId,
         },
         link::LinkFact,
         order::{OrderEntry, OrderGiven},
@@ -103,6 +104,13 @@ pub enum Event {
     /// [`crate::Action::AskInterest`] has finished. There is one such event for each of these
     /// actions, or none if the driver cannot ask.
     InterestAnswered(InterestAnswer),
+    /// [`crate::Action::CheckAttendance`] has finished.
+    AttendanceChecked {
+        /// The id in that action.
+        check: QuestionId,
+        /// The servers that this gateway reads; `None` unless all are confirmed.
+        servers: Option<ConfirmedServers>,
+    },
     /// The latest connections of our brokers offer these services. The driver looks at them when a
     /// host has announced its start.
     ServicesFound(Vec<(Collective, Agent)>),

@@ -1,5 +1,6 @@
 //! Reads the brokers' subscription lists for the core, in a task beside the shell's loop.
 
+mod attendance;
 mod events;
 mod found;
 mod lister;
@@ -12,6 +13,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use antiphon_admin::ServiceQuestions;
 use antiphon_broker::{Monitors, ServerInfo};
 use antiphon_core::{Config, Event, InterestAnswer, QuestionId};
+use antiphon_wire::reach::Scope;
 use tokio::{
     sync::{Notify, mpsc, watch},
     task::JoinSet,
@@ -19,6 +21,7 @@ use tokio::{
 };
 
 use self::{
+    attendance::check_attendance,
     events::Confirmations,
     lister::Lister,
     room::follow_room,
@@ -46,6 +49,7 @@ pub(crate) struct InterestOut {
     watched: watch::Sender<Option<WantedSubscriptions>>,
     reads: mpsc::Sender<WantedSubscriptions>,
     questions: mpsc::Sender<(QuestionId, String)>,
+    checks: mpsc::Sender<(QuestionId, Scope)>,
     streams: watch::Receiver<Option<BTreeSet<String>>>,
     log: Arc<QuestionLog>,
     /// When a host last announced its start.
@@ -61,6 +65,8 @@ pub(crate) struct Reader {
     watched: watch::Receiver<Option<WantedSubscriptions>>,
     reads: mpsc::Receiver<WantedSubscriptions>,
     questions: mpsc::Receiver<(QuestionId, String)>,
+    checks: mpsc::Receiver<(QuestionId, Scope)>,
+    nodes: Arc<Nodes>,
     facts: mpsc::Sender<Event>,
     streams: watch::Sender<Option<BTreeSet<String>>>,
     log: Arc<QuestionLog>,
@@ -76,6 +82,8 @@ pub(crate) fn interest(
 ) -> (InterestOut, Reader, mpsc::Receiver<Event>) {
     let (reads, read_orders) = mpsc::channel(READS_MAX);
     let (questions, question_orders) = mpsc::channel(QUESTIONS_MAX);
+    // The core orders one check at a time.
+    let (checks, check_orders) = mpsc::channel(1);
     let (facts, events) = mpsc::channel(QUESTIONS_MAX);
     let monitors = Arc::new(monitors);
     let (found_streams, streams) = watch::channel(None);
@@ -83,7 +91,7 @@ pub(crate) fn interest(
     let (started, starts) = watch::channel(None);
     let published = Arc::<Notify>::default();
     let room = Arc::<BrokerRoom>::default();
-    let lister = Arc::new(Lister::new(Arc::clone(&monitors), nodes));
+    let lister = Arc::new(Lister::new(Arc::clone(&monitors), Arc::clone(&nodes)));
     let watched = watch::Sender::new(None);
     let reader = Reader {
         room: Arc::clone(&room),
@@ -95,6 +103,8 @@ pub(crate) fn interest(
         watched: watched.subscribe(),
         reads: read_orders,
         questions: question_orders,
+        checks: check_orders,
+        nodes,
         streams: found_streams,
         facts,
     };
@@ -104,6 +114,7 @@ pub(crate) fn interest(
         watched,
         reads,
         questions,
+        checks,
         streams,
         log,
         started,
@@ -186,6 +197,11 @@ impl InterestOut {
             tracing::warn!("dropped a question about subscriptions: too many are open");
         }
     }
+
+    /// Begins a check. Returns false if an earlier one is still waiting.
+    pub(crate) fn check_attendance(&self, check: QuestionId, scope: Scope) -> bool {
+        self.checks.try_send((check, scope)).is_ok()
+    }
 }
 
 impl Reader {
@@ -197,6 +213,8 @@ impl Reader {
             watched,
             reads,
             mut questions,
+            checks,
+            nodes,
             facts,
             streams,
             log,
@@ -231,6 +249,7 @@ impl Reader {
             () = follow_streams(&monitors, &streams) => {}
             () = follow_splits(&monitors, &published, &facts) => {}
             () = lister.follow_list(&facts) => {}
+            () = check_attendance(&monitors, &nodes, checks, &facts) => {}
             () = follow_room(&monitors, &room) => {}
             () = follow_starts(&monitors, starts, duty, &facts) => {}
         }

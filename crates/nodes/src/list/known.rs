@@ -113,7 +113,7 @@ impl NodeList {
         self.nodes_after(None).filter(move |(_, node)| node.is_known(oldest_secs))
     }
 
-    fn in_scope(&self, scope: &Scope, now: Now) -> Vec<(&str, &Node)> {
+    pub(super) fn in_scope(&self, scope: &Scope, now: Now) -> Vec<(&str, &Node)> {
         let mut matches: BTreeMap<&Profile, Option<bool>> = BTreeMap::new();
         let nodes = self.known(now).filter(|&(_, node)| {
             let matches =

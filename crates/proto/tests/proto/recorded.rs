@@ -24,7 +24,7 @@ use antiphon_proto::{
     ControlIn, Greeting, Statement, StatementBody, decode_sequenced, encode_control,
     encode_sequenced, v1,
 };
-use antiphon_wire::reach::{Scope, SenderHash, Senders, Tally};
+use antiphon_wire::reach::{ConfirmedServers, Scope, SenderHash, Senders, Tally};
 use antiphon_wire::{EventKind, Fingerprint};
 use bytes::Bytes;
 use prost::Message;
@@ -43,6 +43,15 @@ fn count(body: CountBody) -> Control {
 fn count_query(scope: Option<Scope>) -> CountBody {
     let address = "antiphon.return.eu.eu-1.c.0.mcollective.reply.a.b".to_owned();
     CountBody::Query(CountQuery { address, wait: Duration::from_millis(1730), scope })
+}
+
+fn attendance_report(tally: Tally) -> CountBody {
+    let servers = ConfirmedServers {
+        nodes: [("N1".to_owned(), tally.known)].into(),
+        named: ["N1", "N2"].map(str::to_owned).into(),
+    };
+    let report = antiphon_core::AttendanceReport { servers: Some(servers), tally: Some(tally) };
+    CountBody::AttendanceReport(report)
 }
 
 fn count_report(tally: Option<Tally>) -> CountBody {
@@ -305,6 +314,8 @@ fn controls() -> Vec<(&'static str, Control)> {
             Control::Arrived(vec![ArrivedRequest { fingerprint: Fingerprint(7), seconds: 120 }]),
         ),
         ("control-count-query", count(count_query(None))),
+        ("control-attendance-call", count(CountBody::AttendanceCall(scope.clone()))),
+        ("control-attendance-report", count(attendance_report(tally))),
         ("control-count-query-scope", count(count_query(Some(scope)))),
         ("control-count-report", count(count_report(None))),
         ("control-count-report-tally", count(count_report(Some(tally)))),

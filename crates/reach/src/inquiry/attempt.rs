@@ -10,6 +10,8 @@ use crate::{Asker, Gateways, Judgement, Sent, Silence};
 /// The pause before the first question. Each further one is twice as long, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
+/// The least pause between questions while gateways check the attendance.
+const QUICK_PAUSE_MIN: Duration = Duration::from_millis(5);
 /// The time by which the last question precedes the end of listening.
 pub(super) const LEAD: Duration = Duration::from_millis(100);
 /// The time that a gateway has for its first answer.
@@ -24,7 +26,7 @@ pub(super) const OVERTIME_MAX: Duration = Duration::from_secs(30);
 pub(super) struct Attempt {
     pub(super) sent: Sent,
     pub(super) began: Duration,
-    /// The time of each question, by its number. Limit: four in each second of the wait.
+    /// The time of each question, by its number. Limit: two dozen, and four in each further second.
     pub(super) asked: Vec<Duration>,
     pub(super) answers: Answers,
     /// The reason why the latest question will get no answer.
@@ -143,5 +145,12 @@ impl Attempt {
     pub(super) fn next_poll(&self, since: Duration) -> Duration {
         let last = self.asked.last().copied().unwrap_or(self.began);
         last + last.saturating_sub(since).clamp(PAUSE_MIN, PAUSE_MAX)
+    }
+
+    /// Returns the time of the next question while a result is awaited that may end the discovery. The
+    /// pauses delay that end by a quarter at most.
+    pub(super) fn next_quick_poll(&self) -> Duration {
+        let last = self.asked.last().copied().unwrap_or(self.began);
+        last + (last.saturating_sub(self.began) / 4).clamp(QUICK_PAUSE_MIN, PAUSE_MAX)
     }
 }

@@ -1,7 +1,8 @@
 //! The second question: did all answers of the region return to the client?
 //!
-//! The proof is the count of the replies that its gateways have taken. That count is missing for an
-//! action, and if one gateway may not answer clients. The health of the return paths is then used instead.
+//! The proof is the count of the replies that its gateways have taken or, before that count is due, the
+//! region's attendance. The count is missing for an action, and if one gateway may not answer clients.
+//! The health of the return paths is then used instead.
 
 use antiphon_wire::reach::{Count, Delivery, ObstacleKind, RegionReport};
 
@@ -37,6 +38,7 @@ fn against_count(Evidence { region, observed, .. }: &Evidence<'_>, count: &Count
     let (cause, remedy) = match count {
         Count::Elsewhere => (Cause::CountElsewhere, Remedy::Repeat),
         Count::Failed(reason) => (Cause::Reported(reason.clone()), Remedy::Repeat),
+        Count::Awaited(_) if observed.has_all_replies => return None,
         Count::Awaited(gateway) => {
             let obstacle = region.report.obstacle.clone().map(Cause::Obstacle);
             (obstacle.unwrap_or_else(|| Cause::NoCount(gateway.clone())), Remedy::AwaitReplies)

@@ -100,6 +100,16 @@ impl Judgement {
         self.has_mute_gateway
     }
 
+    /// Returns true if the own region is addressed, and nothing is missing, awaited or worth a note.
+    pub(crate) fn is_beyond_doubt(&self) -> bool {
+        let is_clear =
+            |row: &Row| row.remedies.is_empty() && row.doubts.values().all(Vec::is_empty);
+        self.rows.values().any(|row| row.is_local && row.statement.is_some())
+            && self.rows.values().all(is_clear)
+            && self.other_gaps == Missing::default()
+            && self.other_notes.is_empty()
+    }
+
     /// Returns true if one of these remedies may resolve the doubt about some region.
     pub(crate) fn has_remedy(&self, remedies: &[Remedy]) -> bool {
         self.rows.values().flat_map(|row| &row.remedies).any(|remedy| remedies.contains(remedy))

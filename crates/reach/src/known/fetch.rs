@@ -77,6 +77,10 @@ impl Fetch {
         matches!(self.state, State::Done).then_some(&self.names)
     }
 
+    pub(super) fn has_failed(&self) -> bool {
+        matches!(self.state, State::Failed)
+    }
+
     /// Returns the time of the next question, unless the fetch has ended.
     pub(super) fn due(&self) -> Option<Duration> {
         match &self.state {

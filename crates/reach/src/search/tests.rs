@@ -1,3 +1,4 @@
+mod early;
 mod missed;
 
 use antiphon_wire::reach::{

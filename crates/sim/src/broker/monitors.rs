@@ -10,9 +10,9 @@ use std::{
 
 use antiphon_core::{IdentityHash, Now};
 use antiphon_nodes::{FoundNode, NodeList, Reading, ServerGlance};
-use antiphon_wire::{Agent, Collective, Identity};
+use antiphon_wire::{Agent, Collective, Identity, Subject};
 
-use super::Broker;
+use super::{Broker, SEARCHED_AGENT};
 use crate::{process::BEGIN, world::Slot};
 
 /// The state of the servers that only their monitors show.
@@ -37,6 +37,16 @@ impl Monitors {
         !self.are_shared()
             || IdentityHash::of(node.as_str()).0 % self.machines.len() as u64
                 == self.server_of(slot) as u64
+    }
+
+    /// Returns the id of a gateway's server.
+    pub(crate) fn id_of(&self, slot: Slot) -> String {
+        self.id(self.server_of(slot))
+    }
+
+    /// Returns a number that differs for each connection of each node.
+    fn connection(&self, node: &Identity, since: Duration) -> u64 {
+        IdentityHash::of(&format!("{node} {:?}", self.started.max(since))).0
     }
 
     fn server_of(&self, slot: Slot) -> usize {
@@ -76,9 +86,11 @@ impl Broker {
         let server = self.glance(slot);
         let agents: BTreeSet<Agent> =
             self.agents.iter().filter_map(|name| name.parse().ok()).collect();
+        let fewer =
+            agents.iter().filter(|agent| agent.as_str() != SEARCHED_AGENT).cloned().collect();
         list.begin(clocks);
         if let Some(server) = &server {
-            for (connection, (node, since)) in (1..).zip(&self.nodes.since) {
+            for (node, since) in &self.nodes.since {
                 if !self.monitors.shows(slot, node) {
                     continue;
                 }
@@ -87,10 +99,10 @@ impl Broker {
                     name: node.as_str(),
                     server: server_name,
                     server_id: &server.id,
-                    connection,
+                    connection: self.monitors.connection(node, *since),
                     since: BEGIN + self.monitors.started.max(*since),
                     collectives,
-                    agents: &agents,
+                    agents: if self.nodes.without_agent.contains(node) { &fewer } else { &agents },
                 });
             }
         }
@@ -102,6 +114,20 @@ impl Broker {
             cost: Duration::ZERO,
         };
         list.end(reading, clocks);
+    }
+
+    /// Returns the connections that subscribe to a subject on a gateway's server.
+    pub(crate) fn subscribers(&self, slot: Slot, subject: &Subject) -> Vec<u64> {
+        let subscribes = |node: &Identity| {
+            if let Subject::Broadcast { agent, .. } = subject {
+                agent.as_str() != SEARCHED_AGENT || !self.nodes.without_agent.contains(node)
+            } else {
+                matches!(subject, Subject::Service { agent, .. } if self.services.contains(agent))
+            }
+        };
+        let nodes = self.nodes.since.iter();
+        let shown = nodes.filter(|(node, _)| self.monitors.shows(slot, node) && subscribes(node));
+        shown.map(|(node, since)| self.monitors.connection(node, *since)).collect()
     }
 
     /// Returns the name of a gateway's server in a broker with this name.

@@ -105,8 +105,8 @@ pub(super) fn judge(plan: &Plan, probes: &Probes, world: &mut World) {
                 found.extend(asked.iter().flat_map(|request| answered(world, request, regions)));
             }
             Expectation::Complete(complete) => found.extend(incomplete(world, complete)),
-            Expectation::Calm(since, until) => {
-                found.extend(wrong_verdicts(world, *since..*until));
+            Expectation::Calm(since, until, within) => {
+                found.extend(wrong_verdicts(world, *since..*until, *within));
                 world.watch_mut().note_misled_searches(*since..*until);
             }
             Expectation::Events(since, until) => {
@@ -226,8 +226,8 @@ fn incomplete(world: &World, complete: &Complete) -> Vec<Found> {
     found
 }
 
-/// Returns the wrong verdicts of the searches that began in a calm period.
-fn wrong_verdicts(world: &World, period: Range<Duration>) -> Vec<Found> {
+/// Returns the wrong or late verdicts of the searches that began in a calm period.
+fn wrong_verdicts(world: &World, period: Range<Duration>, within: Option<Duration>) -> Vec<Found> {
     let searches = world.watch().searches().iter();
     let mut meant = searches.filter(|search| period.contains(&search.period.start)).peekable();
     if meant.peek().is_none() {
@@ -235,7 +235,10 @@ fn wrong_verdicts(world: &World, period: Range<Duration>) -> Vec<Found> {
             format!("no client searched from {} to {}", Span(period.start), Span(period.end));
         return vec![(period.start, Invariant::Expected, what)];
     }
-    let wrong = meant.filter_map(|search| Some((search.period.end, world.wrong_in_calm(search)?)));
+    let wrong = meant.filter_map(|search| {
+        let what = world.wrong_in_calm(search).or_else(|| search.lateness(within?))?;
+        Some((search.period.end, what))
+    });
     wrong.map(|(at, what)| (at, Invariant::Verdict, what)).collect()
 }
 

@@ -105,8 +105,8 @@ pub(crate) enum Expectation {
     Unreachable(Duration, Vec<RegionId>),
     /// Requests in a period are answered by all nodes.
     Complete(Complete),
-    /// Searches in a period name only the regions that refuse them.
-    Calm(Duration, Duration),
+    /// Searches in a period name only the regions that refuse them. They may have a time limit.
+    Calm(Duration, Duration, Option<Duration>),
     /// Events in a period arrive in every region that wants them.
     Events(Duration, Duration),
     /// An alarm of this kind is raised by this time.
@@ -445,7 +445,7 @@ impl Reader<'_> {
     fn calm(&self) -> Read {
         let Some([since, until]) = self.spec.calm else { return Ok(None) };
         in_time("expect.calm", since, self.end, self.span)?;
-        Ok(Some(Some(Expectation::Calm(since.0, until.0))))
+        Ok(Some(Some(Expectation::Calm(since.0, until.0, self.spec.within.map(|span| span.0)))))
     }
 
     fn events(&self) -> Read {

@@ -82,6 +82,10 @@ pub enum Act {
     Disconnect(Vec<Identity>, bool),
     /// Nodes that have stopped in order.
     StopNodes(Vec<Identity>, bool),
+    /// Nodes that answer late.
+    SlowNodes(Vec<Identity>, bool),
+    /// Nodes that lack the agent that searches look for.
+    WithoutAgent(Vec<Identity>, bool),
     /// Regions whose nodes stop their service agents.
     StopServices(Vec<RegionId>),
     /// A region whose clients do not read their messages.
@@ -304,15 +308,16 @@ impl Reader<'_> {
             let act = |there| Act::Twin(nodes.clone(), to.clone(), there);
             found.push(self.lasting(act(true), act(false)));
         }
-        if let Some(names) = &step.disconnect {
-            let nodes = self.identities("disconnect", names)?;
-            let act = |away| Act::Disconnect(nodes.clone(), away);
-            found.push(self.lasting(act(true), act(false)));
-        }
-        if let Some(names) = &step.stop_nodes {
-            let nodes = self.identities("stop_nodes", names)?;
-            let act = |stopped| Act::StopNodes(nodes.clone(), stopped);
-            found.push(self.lasting(act(true), act(false)));
+        for (key, names, act) in [
+            ("disconnect", &step.disconnect, Act::Disconnect as fn(_, _) -> _),
+            ("stop_nodes", &step.stop_nodes, Act::StopNodes),
+            ("slow_nodes", &step.slow_nodes, Act::SlowNodes),
+            ("without_agent", &step.without_agent, Act::WithoutAgent),
+        ] {
+            if let Some(names) = names {
+                let nodes = self.identities(key, names)?;
+                found.push(self.lasting(act(nodes.clone(), true), act(nodes, false)));
+            }
         }
         if let Some(names) = &step.stop_services {
             let region = |name: &String| self.names.region(name, "stop_services", self.span);

@@ -1,5 +1,6 @@
 //! The generator of random scenarios.
 
+mod churn;
 mod faults;
 mod halts;
 mod hints;
@@ -138,6 +139,12 @@ pub(super) fn scenario(seed: u64, shape: &Shape, features: Features) -> Scenario
             draw.fault_of_region(&mut scenario);
         }
         draw.vary_lists(&mut scenario);
+        if draw.chance.happens(0.5) {
+            draw.list_all_nodes(&mut scenario);
+            if !is_faultless {
+                draw.churn(&mut scenario);
+            }
+        }
     }
     scenario
 }

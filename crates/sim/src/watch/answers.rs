@@ -32,6 +32,7 @@ impl World {
             wanted_agent: None,
             scope: None,
             reads_zlib: false,
+            wants_attendance: false,
         };
         let hosts = self
             .slots()

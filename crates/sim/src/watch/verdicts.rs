@@ -1,6 +1,7 @@
 //! The check of the client's exit code. It compares the result of a search with the world and its
 //! configuration, and never with the state of a gateway.
 
+mod early;
 mod strict;
 
 use std::{
@@ -14,6 +15,7 @@ use antiphon_reach::{Judgement, Missing, NO_REGION_REACHED, Thoroughness};
 use antiphon_wire::Identity;
 use serde::{Deserialize, Serialize};
 
+use self::early::EarlyEnds;
 use super::{Invariant, SentRequest, Watch, policies::Judged};
 use crate::{
     message::CALLER,
@@ -25,7 +27,7 @@ pub(crate) const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest response time of a node that counts as answering in time.
 const RESPONSE_MAX: Duration = Duration::from_secs(1);
 
-/// The filter of a search. Every node matches each of them, but the client cannot know that.
+/// The filter of a search. Nodes match each unless they lack the agent, but the client cannot know that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SearchFilter {
@@ -65,6 +67,9 @@ pub(crate) struct Verdicts {
     /// Since when the gateway of a host must expect a region, because a search has found nodes there
     /// while that gateway ran.
     met: BTreeMap<(Slot, RegionId), Duration>,
+    /// The time from which a node has had the searched agent, if it ever lacked that.
+    agents: BTreeMap<Identity, Duration>,
+    early_ends: EarlyEnds,
 }
 
 impl FinishedSearch {
@@ -78,6 +83,13 @@ impl FinishedSearch {
     pub fn names(&self, region: &str) -> bool {
         let Missing { regions, away, .. } = &self.judgement.missing();
         regions.iter().chain(away).any(|missing| missing.region == region)
+    }
+
+    /// Returns a description if the search has taken longer than this.
+    pub(crate) fn lateness(&self, within: Duration) -> Option<String> {
+        let took = self.period.end.saturating_sub(self.period.start);
+        (took > within)
+            .then(|| format!("{} ends only after {} ms", self.describe(), took.as_millis()))
     }
 
     fn describe(&self) -> String {
@@ -129,6 +141,17 @@ impl Watch {
         self.verdicts.brokers.insert(region.clone(), from);
     }
 
+    /// Records the time from which a node has the searched agent.
+    pub(crate) fn has_agent(&mut self, node: &Identity, from: Duration) {
+        self.verdicts.agents.insert(node.clone(), from);
+    }
+
+    /// Returns true if a node has matched the filter of a search since before this time.
+    fn matches_since(&self, search: &FinishedSearch, node: &Identity, time: Duration) -> bool {
+        search.filter != SearchFilter::Agent
+            || self.verdicts.agents.get(node).is_none_or(|from| *from < time)
+    }
+
     /// Records that a host has lost what its gateways have stored.
     pub(crate) fn files_lost(&mut self, slot: Slot) {
         self.verdicts.met.retain(|(host, _), _| *host != slot);
@@ -146,6 +169,7 @@ impl Watch {
         unfound.filter_map(|node| Some((node, self.region_of(node)?))).filter(|(node, region)| {
             !search.names(region.as_str())
                 && self.is_meant(ping, node, region)
+                && self.matches_since(search, node, ping.at)
                 && self.verdicts.brokers.get(*region).is_none_or(|from| *from < ping.at)
                 && self.policies.always_exported(&search.judged(ping, region))
                 && !self.has_malicious_hub(region)
@@ -188,6 +212,7 @@ impl World {
             }
         }
         self.watch_mut().verdicts.searches.push(search);
+        self.watch_mut().inspect_early_end();
     }
 
     /// Records that a gateway of a region stops in order. Only a configuration keeps it expected.

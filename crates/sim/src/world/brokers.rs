@@ -6,7 +6,10 @@ use antiphon_core::{
     BarrierId, Beacon, BrokerInfo, DropReason, Event, IdentityHash, InterestAnswer, MARK,
     QuestionId, RegionId, SubscriptionId,
 };
-use antiphon_wire::{Collective, Identity, reach::Answer};
+use antiphon_wire::{
+    Collective, Identity,
+    reach::{Answer, Scope},
+};
 use bytes::Bytes;
 
 use super::{QueuedEvent, Slot, World, deliveries::Message};
@@ -31,6 +34,7 @@ pub(crate) enum BrokerCommand {
     Beacon { subject: String, beacon: Box<Beacon> },
     ReadInterest { collectives: BTreeSet<Collective>, names: BTreeSet<IdentityHash> },
     AskInterest { question: QuestionId, subject: String },
+    CheckAttendance { check: QuestionId, scope: Scope },
     AnswerClient { request: u64, answer: Box<Answer> },
 }
 
@@ -259,6 +263,10 @@ impl World {
                 let interest = broker.interest_in(slot, &subject, self.now);
                 let answer = InterestAnswer { question, interest };
                 self.answer(slot, connection, Event::InterestAnswered(answer));
+            }
+            BrokerCommand::CheckAttendance { check, scope } => {
+                let servers = self.confirm_servers(slot, &scope);
+                self.answer(slot, connection, Event::AttendanceChecked { check, servers });
             }
             BrokerCommand::AnswerClient { request, answer } => {
                 self.on_gateway_answer(request, *answer)

@@ -1,6 +1,6 @@
 //! Delivery of messages to the subscribers of brokers: gateways, nodes and clients.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_core::{Beacon, Event, FromBroker, RegionId};
 use antiphon_wire::Identity;
@@ -12,12 +12,17 @@ use crate::{
     message,
 };
 
+/// The response time of a slow node. A search still has to find it.
+const SLOW_RESPONSE: Duration = Duration::from_millis(900);
+
 /// A reply that a node is about to send.
 #[derive(Debug)]
 pub(crate) struct NodeAnswer {
     region: RegionId,
     node: Identity,
     request: Bytes,
+    /// The time at which the node got the request.
+    got: Duration,
 }
 
 /// A message at a broker.
@@ -31,13 +36,19 @@ pub(super) struct Message<'a> {
 
 impl World {
     pub(super) fn node_answers(&mut self, answer: &NodeAnswer) {
-        let NodeAnswer { region, node, request } = answer;
+        let NodeAnswer { region, node, request, got } = answer;
         let unix = self.now().unix;
         let usual = self.brokers.get(region).map_or(4, |broker| broker.answer_bytes);
         let bytes = |number: Option<u64>| {
             number.and_then(|number| self.watch.request(number)?.answer_bytes).unwrap_or(usual)
         };
         if let Some((payload, subject)) = message::node_reply(node.as_str(), request, unix, bytes) {
+            let broker = self.brokers.get(region).filter(|broker| broker.up);
+            if broker.is_some_and(|broker| broker.nodes.has_had_since(node, *got))
+                && let Some(number) = message::request_number(request)
+            {
+                self.watch.node_answered(self.now, number, region, node);
+            }
             let side = self.brokers.get(region).map(|broker| broker.side_of_node(node));
             let side = side.unwrap_or_default();
             self.route(region, Message { side, subject: &subject, mark: None, payload: &payload });
@@ -118,9 +129,18 @@ impl World {
             if self.watch.bad_node.as_ref() == Some(&node) {
                 self.misuse(region, &node, payload);
             }
-            let after = delay * 2 + self.chance.nodes.between(min, max);
+            let Some(broker) = self.brokers.get(region) else { return };
+            let asks_for_agent = |number| self.agent_searches.contains(&number);
+            if broker.nodes.lacks_agent(&node)
+                && message::request_number(payload).is_some_and(asks_for_agent)
+            {
+                continue;
+            }
+            let usual = self.chance.nodes.between(min, max);
+            let is_slow = broker.nodes.slow.contains(&node);
+            let after = delay * 2 + if is_slow { usual.max(SLOW_RESPONSE) } else { usual };
             let (region, request) = (region.clone(), payload.clone());
-            let answer = Box::new(NodeAnswer { region, node, request });
+            let answer = Box::new(NodeAnswer { region, node, request, got: self.now });
             self.after(after, QueuedEvent::NodeAnswers(answer));
         }
     }

@@ -6,8 +6,11 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_core::{Event, IdentityHash, NodeSummary, Now, RegionId, STARTUP_SUBJECT};
-use antiphon_nodes::{COPY_INTERVAL, GLANCE_INTERVAL, NodeList, NodesView};
-use antiphon_wire::Identity;
+use antiphon_nodes::{COPY_INTERVAL, GLANCE_INTERVAL, NodeList, NodesView, attendance_subjects};
+use antiphon_wire::{
+    Identity,
+    reach::{ConfirmedServers, Scope},
+};
 use bytes::Bytes;
 
 use super::{QueuedEvent, Slot, World};
@@ -152,6 +155,24 @@ impl World {
             broker.read_nodes(reader, clocks, self.now);
         }
         self.report_list(slot);
+    }
+
+    /// Compares the present subscribers of a gateway's server with its list.
+    pub(super) fn confirm_servers(&self, slot: Slot, scope: &Scope) -> Option<ConfirmedServers> {
+        let (list, clocks) = self.node_list(slot)?;
+        let broker = self.brokers.get(&self.config(slot).region)?;
+        let mut confirmed = ConfirmedServers::default();
+        confirmed.named.insert(broker.monitors.id_of(slot));
+        for id in list.servers_to_confirm() {
+            let server =
+                broker.glance(slot).filter(|it| it.id == id && broker.joined.is_empty())?;
+            let subjects = attendance_subjects(scope);
+            let subscribers: Vec<_> =
+                subjects.iter().map(|subject| broker.subscribers(slot, subject)).collect();
+            confirmed.nodes.insert(server.id, list.confirm(&id, scope, &subscribers, clocks)?);
+            confirmed.named.extend(server.routes);
+        }
+        Some(confirmed)
     }
 
     pub(super) fn run_list_round(&mut self, mut rounds: Box<ListRounds>) {

@@ -54,6 +54,25 @@ impl World {
         self.watch.connected(node, if disconnected { Duration::MAX } else { self.now });
     }
 
+    /// Sets whether a node lacks the agent that searches look for, in whichever region it runs.
+    pub fn set_without_agent(&mut self, node: &Identity, lacks: bool) {
+        for broker in self.brokers.values_mut() {
+            broker.nodes.set_without_agent(node, lacks);
+        }
+        self.watch.has_agent(node, if lacks { Duration::MAX } else { self.now });
+    }
+
+    /// Sets whether a node answers as late as a search allows, in whichever region it runs.
+    pub fn set_slow_node(&mut self, node: &Identity, is_slow: bool) {
+        for slow in self.brokers.values_mut().map(|broker| &mut broker.nodes.slow) {
+            if is_slow {
+                slow.insert(node.clone());
+            } else {
+                slow.remove(node);
+            }
+        }
+    }
+
     /// Sets whether the monitoring port of a region's broker answers.
     pub fn set_monitored(&mut self, region: &RegionId, monitored: bool) {
         if !monitored {

@@ -17,13 +17,11 @@ use antiphon_wire::{
 
 use super::{QueuedEvent, Slot, World, deliveries::Message};
 use crate::{
-    broker::{ConnectionId, Side},
+    broker::{ConnectionId, SEARCHED_AGENT, Side},
     message::{CALLER, id_of, number_of},
     watch::{FinishedSearch, Question, SEARCH_TIMEOUT, SearchFilter},
 };
 
-/// The agent that [`SearchFilter::Agent`] looks for.
-const AGENT: &str = "puppet";
 /// The interval at which a question is offered again to a process that is paused.
 const PAUSED_RETRY: Duration = Duration::from_millis(100);
 
@@ -61,11 +59,11 @@ impl World {
     /// Makes the monitors of all brokers list the agent that searches look for.
     pub(crate) fn add_searched_agent(&mut self) {
         for broker in self.brokers.values_mut() {
-            broker.agents.push(AGENT);
+            broker.agents.push(SEARCHED_AGENT);
         }
     }
 
-    /// Begins a search of a client in this region, unless its broker is down. All nodes match it.
+    /// Begins a search of a client in this region, unless its broker is down.
     pub(crate) fn search(
         &mut self,
         region: &RegionId,
@@ -76,7 +74,8 @@ impl World {
         if !self.serves_clients(region) {
             return;
         }
-        let request = self.ask(region, &ping);
+        self.watch.search_began(self.now, self.next_request + 1);
+        let request = self.ping(region, &ping, &choria_filter(filter));
         let agent = ping.whom.agent().to_owned();
         let intent = Intent { caller: CALLER.to_owned(), agent, action: None };
         let asker = Asker { intent, ttl: ping.ttl, ..Asker::default() };
@@ -194,10 +193,22 @@ impl World {
         found.map(|(first, search)| (*first, search))
     }
 
-    /// Publishes the pings of a round. Nodes match every filter, so these differ only in their ids.
+    /// Publishes a ping, and returns its number. Of a filter, nodes can only lack the agent.
+    fn ping(&mut self, region: &RegionId, ping: &Question, filter: &Filter) -> u64 {
+        if !filter.agent.is_empty() {
+            self.agent_searches.insert(self.next_request + 1);
+        }
+        self.ask(region, ping)
+    }
+
+    /// Publishes the pings of a round.
     fn send_pings(&mut self, search: &mut RunningSearch) {
         while let Some(ping) = search.state.next_ping() {
-            let request = self.ask(&search.region, &search.ping);
+            let filter = match &ping {
+                Ping::Discovery => &choria_filter(search.filter),
+                Ping::Check { filter, .. } => filter,
+            };
+            let request = self.ping(&search.region, &search.ping, filter);
             if ping == Ping::Discovery {
                 search.requests.push(request);
             }
@@ -264,7 +275,9 @@ fn request_id(number: u64) -> RequestId {
 fn choria_filter(filter: SearchFilter) -> Filter {
     match filter {
         SearchFilter::All => Filter::default(),
-        SearchFilter::Agent => Filter { agent: vec![AGENT.to_owned()], ..Filter::default() },
+        SearchFilter::Agent => {
+            Filter { agent: vec![SEARCHED_AGENT.to_owned()], ..Filter::default() }
+        }
         SearchFilter::Pattern => Filter { identity: vec!["/./".to_owned()], ..Filter::default() },
     }
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use antiphon_core::{Action, Config, Event, Gateway, Now, Snapshot};
-use antiphon_sim::{Machine, Make, gateway, run, swarm};
-use antiphon_wire::reach::{Count, Nodes, Tally};
+use antiphon_core::{Action, Config, Event, Gateway, NodeSummary, Now, Snapshot};
+use antiphon_sim::{Machine, Make, Scenario, gateway, run, swarm};
+use antiphon_wire::reach::{ConfirmedServers, Count, Nodes, Scope, Tally};
 
 /// The number of seeds within which each defect must be detected.
 const SEEDS: u64 = 100;
@@ -19,12 +19,19 @@ enum Defect {
     IgnoresAgents,
     /// A list with absent nodes passes for an empty one.
     ForgetsAbsentNodes,
+    /// The list alone confirms the servers, although it lags.
+    TrustsTheList,
+    /// No server is ever confirmed.
+    NeverEndsEarly,
 }
 
 #[derive(Debug)]
 struct Mutant {
     defect: Defect,
     machine: Gateway,
+    list: Option<NodeSummary>,
+    /// The scope of the latest check of attendance.
+    checked: Option<Scope>,
 }
 
 impl Mutant {
@@ -32,13 +39,38 @@ impl Mutant {
         if defect == Defect::ExpectsOnlyWhatItSaw {
             config.named_regions.clear();
         }
-        Box::new(Self { defect, machine: Gateway::new(config, seed, now) })
+        Box::new(Self {
+            defect,
+            machine: Gateway::new(config, seed, now),
+            list: None,
+            checked: None,
+        })
+    }
+
+    /// Returns the nodes in the list as those of one server. Only without absent ones is that their checksum.
+    fn listed(&self, scope: &Scope) -> Option<ConfirmedServers> {
+        let tally = self.list.as_ref()?.tally(scope).filter(|tally| tally.absent == 0)?;
+        let nodes = [("all".to_owned(), tally.known)].into();
+        Some(ConfirmedServers { nodes, ..ConfirmedServers::default() })
     }
 }
 
 impl Machine for Mutant {
-    fn handle(&mut self, event: Event, now: Now) -> Vec<Action> {
+    fn handle(&mut self, mut event: Event, now: Now) -> Vec<Action> {
+        match (self.defect, &mut event) {
+            (_, Event::NodesListed(list)) => self.list.clone_from(list),
+            (Defect::NeverEndsEarly, Event::AttendanceChecked { servers, .. }) => *servers = None,
+            (Defect::TrustsTheList, Event::AttendanceChecked { servers, .. }) => {
+                *servers = self.checked.as_ref().and_then(|scope| self.listed(scope));
+            }
+            _ => {}
+        }
         let mut actions = self.machine.handle(event, now);
+        for action in &actions {
+            if let Action::CheckAttendance { scope, .. } = action {
+                self.checked = Some(scope.clone());
+            }
+        }
         if let Some(Action::AnswerClient { answer, .. }) = actions.last_mut() {
             for report in answer.regions.values_mut() {
                 match (self.defect, &mut report.count) {
@@ -116,4 +148,23 @@ fn absent_node_that_a_strict_search_overlooks_is_caught() {
     assert_is_caught("without the known node", |config, seed, now| {
         Mutant::make(Defect::ForgetsAbsentNodes, config, seed, now)
     });
+}
+
+#[test]
+fn early_end_that_trusts_the_list_is_caught() {
+    assert_is_caught("ends early without", |config, seed, now| {
+        Mutant::make(Defect::TrustsTheList, config, seed, now)
+    });
+}
+
+#[test]
+fn search_that_never_ends_early_is_caught() {
+    let text = include_str!("../../../../simulations/searches-end-early.toml");
+    let plan = Scenario::parse("calm", text).unwrap().plan("calm", text).unwrap();
+
+    let outcome =
+        run(&plan, 1, |config, seed, now| Mutant::make(Defect::NeverEndsEarly, config, seed, now));
+
+    assert!(outcome.violations.iter().any(|violation| violation.what.contains("ends only after")));
+    assert_eq!(run(&plan, 1, gateway).violations, []);
 }

@@ -67,6 +67,7 @@ impl Answering<'_> {
             carried: self.evidence.carried,
             receipt_wait_ms: millis(self.receipt_wait()),
             siblings: self.siblings(),
+            attendance: gateway.counting.attendance(question, gateway.view()),
             ..ReachAnswer::default()
         };
         let never_joined = gateway.expectations().never_joined();

@@ -122,6 +122,9 @@ impl Gateway {
                 self.counting.on_reply_refused(&reply.request, &frame.end.creator, payload);
             }
         }
+        if units.iter().any(Result::is_ok) {
+            self.counting.on_reply_passed(&reply.request, &frame.end.creator.region);
+        }
         self.publish(&frame.end, &mark, units);
     }
 

@@ -5,11 +5,16 @@
 //! [`searches`]. If the client asks, it sends [`queries`] to the gateways of each region, which report
 //! just before the client's timeout. A [`census`] decides whether these reports leave no gap.
 //!
+//! A client need not wait for these reports if it has the replies of all nodes that can have got its
+//! discovery. [`attendance`] asks each region which these are, and [`checks`] finds out for our own.
+//!
 //! The count does not depend on how many connections read the replies, as long as a barrier covers all
 //! of them, and the loss of any leads to [`Counting::on_connection_broken`].
 
 mod asking;
+mod attendance;
 mod census;
+mod checks;
 mod group;
 mod queries;
 mod reporting;
@@ -18,7 +23,7 @@ mod taken;
 
 use std::time::Duration;
 
-use self::{group::Group, queries::Queries, searches::Searches, taken::Taken};
+use self::{checks::Checks, group::Group, queries::Queries, searches::Searches, taken::Taken};
 use crate::{
     CountBody, CountMessage,
     gateway::parts::{nodes::KnownNodes, siblings::Siblings, view::FabricView},
@@ -34,6 +39,7 @@ pub(crate) struct Counting {
     group: Group,
     queries: Queries,
     searches: Searches,
+    checks: Checks,
 }
 
 impl Counting {
@@ -50,6 +56,14 @@ impl Counting {
                 Vec::from_iter(self.on_query(message, query, view, siblings, nodes))
             }
             CountBody::Report(report) => self.on_report(message, report, view),
+            CountBody::AttendanceCall(scope) => {
+                self.on_attendance_call(message, scope, view.now.mono);
+                Vec::new()
+            }
+            CountBody::AttendanceReport(report) => {
+                self.on_attendance_report(message, report, view);
+                Vec::new()
+            }
         }
     }
 }

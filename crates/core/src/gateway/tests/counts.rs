@@ -1,13 +1,14 @@
 //! The count of the replies to a discovery, at both ends.
 
 use antiphon_wire::reach::{
-    Count, NamesQuery, NamesQuestion, ReachQuestion, Scope, Senders, Share, Tally,
+    Attendance, ConfirmedServers, Count, NamesQuery, NamesQuestion, ReachQuestion, Scope, Senders,
+    Share, Tally,
 };
 
 use super::reach::{discover, from_peer, question};
 use super::*;
 use crate::{
-    CountBody, CountMessage, CountQuery, CountReport, NamesRoute, Release,
+    AttendanceReport, CountBody, CountMessage, CountQuery, CountReport, NamesRoute, Release,
     model::policy::{NodeNames, Policy},
 };
 
@@ -113,14 +114,19 @@ fn reply_that_is_too_large_for_our_broker_stays_missing() {
     assert_refused_after(Event::BrokerMoved(BrokerInfo { max_payload: 100, ..broker() }), 0);
 }
 
+/// Delivers the receipt for the discovery.
+fn confirm(bench: &mut Bench) {
+    let receipts = vec![Receipt { unit: UnitId(1), count: 1, outcome: Outcome::Delivered }];
+    let to = "eu-1".parse().unwrap();
+    let receipts = Receipts { to, incarnation: Incarnation(1), limit: 3, said_by: None, receipts };
+    from_peer(bench, Control::Receipts(receipts));
+}
+
 /// Checks the count that a client gets if this event makes the gateway drop a reply.
 fn assert_refused_after(event: Event, refused: u64) {
     let mut bench = Bench::new();
     discover(&mut bench);
-    let receipts = vec![Receipt { unit: UnitId(1), count: 1, outcome: Outcome::Delivered }];
-    let to = "eu-1".parse().unwrap();
-    let receipts = Receipts { to, incarnation: Incarnation(1), limit: 3, said_by: None, receipts };
-    from_peer(&mut bench, Control::Receipts(receipts));
+    confirm(&mut bench);
     assert_eq!(ask(&mut bench), (Some(Count::Awaited(Some("us-1".to_owned()))), 1));
 
     bench.handle(event);
@@ -201,4 +207,48 @@ fn names_need_a_reply_from_that_region_and_the_collective_of_the_discovery() {
 
         assert_eq!(bench.gateway.route_names(&question, bench.now()), expected);
     }
+}
+
+/// Asks as a client that wants to end early. Returns the attendance of `us`, and the calls that were sent.
+fn ask_attendance(bench: &mut Bench) -> (Attendance, usize) {
+    let scope = Some(Scope { collective: "mcollective".parse().unwrap(), agent: None });
+    let question = Box::new(ReachQuestion { scope, wants_attendance: true, ..counting_question() });
+    let actions = bench.handle(Event::ClientAsked { question, reply_to: String::new() });
+    let Some(Action::AnswerClient { answer, .. }) = actions.last() else { panic!("{actions:?}") };
+    let calls =
+        sent(&actions).into_iter().filter(|body| matches!(body, CountBody::AttendanceCall(_)));
+    (answer.attendance["us"].clone(), calls.count())
+}
+
+#[test]
+fn attendance_counts_only_if_it_was_called_after_the_receipt() {
+    let mut bench = Bench::new();
+    let nodes = Senders { nodes: 2, checksum: 7 };
+    let servers = ConfirmedServers { nodes: [("N1".to_owned(), nodes)].into(), ..<_>::default() };
+    let report =
+        CountBody::AttendanceReport(AttendanceReport { servers: Some(servers), tally: None });
+    discover(&mut bench);
+    assert_eq!(ask_attendance(&mut bench), (Attendance::Awaited, 0));
+    receive(&mut bench, report.clone());
+
+    confirm(&mut bench);
+    assert_eq!(ask_attendance(&mut bench), (Attendance::Awaited, 1));
+    assert_eq!(ask_attendance(&mut bench), (Attendance::Awaited, 0));
+    receive(&mut bench, report);
+
+    assert_eq!(ask_attendance(&mut bench), (Attendance::Nodes(nodes), 0));
+}
+
+#[test]
+fn client_of_an_earlier_release_causes_no_check() {
+    let mut bench = Bench::new();
+    discover(&mut bench);
+    confirm(&mut bench);
+    let scope = Some(Scope { collective: "mcollective".parse().unwrap(), agent: None });
+    let question = Box::new(ReachQuestion { scope, ..counting_question() });
+
+    let actions = bench.handle(Event::ClientAsked { question, reply_to: String::new() });
+
+    assert!(matches!(sent(&actions)[..], [CountBody::Query(_)]), "{actions:?}");
+    assert!(!actions.iter().any(|action| matches!(action, Action::CheckAttendance { .. })));
 }

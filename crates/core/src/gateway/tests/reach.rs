@@ -27,6 +27,7 @@ pub(super) fn question(request: Bytes, federations: &[&str]) -> ReachQuestion {
         wanted_agent: None,
         scope: None,
         reads_zlib: false,
+        wants_attendance: false,
         federations: federations.iter().map(|name| name.parse().unwrap()).collect(),
     }
 }

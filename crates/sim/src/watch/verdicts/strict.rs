@@ -30,7 +30,9 @@ impl World {
         let unfound = watch.nodes.keys().filter(|node| !search.found.contains(node.as_str()));
         let mut placed = unfound.filter_map(|node| Some((node, watch.region_of(node)?)));
         let (node, region) = placed.find(|(node, region)| {
-            self.first_read(region, node).is_some_and(|read| read < began)
+            // A list need not know that a node has gained the agent since that reading.
+            self.first_read(region, node)
+                .is_some_and(|read| read < began && watch.matches_since(search, node, read))
                 && !watch.has_returned_since(node, began)
                 && !watch.locations.moved_since(node, began)
                 && watch.is_in_reach(ping, node, region)

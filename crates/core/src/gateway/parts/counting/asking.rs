@@ -194,6 +194,11 @@ impl Counting {
         self.missing_queries(&message.request, &region, view)
     }
 
+    /// Notes that a reply from a region goes to its client.
+    pub(crate) fn on_reply_passed(&mut self, request: &str, region: &RegionId) {
+        self.searches.on_passed(request, region);
+    }
+
     /// Notes a reply that has arrived, but that our policy does not accept. The client must not wait
     /// for it, or a single node could put its region in doubt.
     pub(crate) fn on_reply_refused(&mut self, request: &str, from: &Creator, payload: &Bytes) {

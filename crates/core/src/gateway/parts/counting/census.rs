@@ -10,6 +10,7 @@ use std::{
 
 use antiphon_wire::reach::{COUNT_MARGIN, Count, SenderHash, Senders, Share, Tally};
 
+use super::attendance::Calls;
 use crate::{COUNTED_SIBLINGS_MAX, CountMessage, CountReport, CountedSibling, GatewayId};
 
 /// The time, besides two round trips, after which a query without a report is repeated.
@@ -37,6 +38,9 @@ pub(super) struct Census {
     reports: Vec<Received>,
     /// The nodes whose replies were refused here, by the gateway that took them.
     refused: BTreeMap<GatewayId, BTreeSet<SenderHash>>,
+    /// True if this gateway has passed on a reply from the region.
+    has_passed_reply: bool,
+    pub(super) calls: Calls,
 }
 
 #[derive(Debug)]
@@ -68,6 +72,8 @@ impl Census {
             last_round: Duration::ZERO,
             reports: Vec::new(),
             refused: BTreeMap::new(),
+            has_passed_reply: false,
+            calls: Calls::default(),
         }
     }
 
@@ -75,6 +81,10 @@ impl Census {
         let age = *self.confirmed.get_or_insert(now.saturating_sub(self.entered));
         // The estimate may come from a configured cost, which is not a time.
         self.round_trip = self.round_trip.min(age);
+    }
+
+    pub(super) fn on_reply_passed(&mut self) {
+        self.has_passed_reply = true;
     }
 
     /// Notes a refused reply. Returns true if it is the first of this node.
@@ -184,14 +194,19 @@ impl Census {
         Count::Taken(shares.collect())
     }
 
-    /// Returns the tallies of known nodes in the reports, even if these leave a gap in the count.
+    /// Returns the tallies of known nodes in the reports, even if these leave a gap in the count. Until
+    /// the first report, those that came with the attendance count.
     pub(super) fn tallies(&self) -> impl Iterator<Item = (&GatewayId, Tally)> {
-        self.reports.iter().filter_map(|received| Some((&received.gateway, received.report.tally?)))
+        let reports = self.reports.iter();
+        let counted =
+            reports.filter_map(|received| Some((&received.gateway, received.report.tally?)));
+        counted.chain(self.calls.tallies().filter(|_| self.reports.is_empty()))
     }
 
     /// Returns true if a node of the region has answered, which shows that it accepts the caller.
     pub(super) fn has_reply(&self) -> bool {
-        self.reports.iter().any(|received| received.report.senders.nodes > 0)
+        self.has_passed_reply
+            || self.reports.iter().any(|received| received.report.senders.nodes > 0)
     }
 
     /// Returns the age at which a query would have to leave for its report to arrive just in time.

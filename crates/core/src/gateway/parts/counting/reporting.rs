@@ -55,7 +55,7 @@ impl Counting {
         broker: &Broker,
     ) -> Vec<CountMessage> {
         let now = view.now.mono;
-        let Counting { taken, group, queries, searches } = self;
+        let Counting { taken, group, queries, searches, .. } = self;
         taken.expire(now);
         searches.expire(now);
         let is_subscribed = broker.queue_groups().has(&Intake::Replies);

@@ -114,6 +114,13 @@ impl Searches {
         now < self.awaited_until
     }
 
+    pub(super) fn on_passed(&mut self, request: &str, region: &RegionId) {
+        let search = self.open.get_mut(request);
+        if let Some(census) = search.and_then(|search| search.regions.get_mut(region)) {
+            census.on_reply_passed();
+        }
+    }
+
     /// Notes a reply that has arrived, but that our policy does not accept. The client must not wait
     /// for it, or a single node could put its region in doubt.
     pub(crate) fn on_refused(&mut self, request: &str, from: &Creator, payload: &Bytes) {

@@ -1,0 +1,217 @@
+//! The checks of [`Attendance`] that this gateway makes on its own broker.
+//!
+//! A server walks all its subscriptions for each check, and any node may ask for one. So checks run one
+//! at a time and have a budget. Each serves all discoveries in its scope that were waiting when it began.
+
+use std::{collections::VecDeque, time::Duration};
+
+use antiphon_wire::{
+    RequestId,
+    reach::{Attendance, ConfirmedServers, Scope},
+};
+
+use crate::{Action, GatewayId, QuestionId, model::expiring_map::ExpiringMap};
+
+/// The factor between the time in which the budget earns a check, and the duration of that check.
+const BUDGET_FACTOR: u32 = 20;
+/// The time for which the budget can be saved up.
+const SAVED_MAX: Duration = Duration::from_secs(10);
+/// The time after which a check without a result has failed.
+const TIMEOUT: Duration = Duration::from_secs(1);
+/// The time after which a discovery no longer waits for a check to begin. It then waits for its timeout.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+/// Limit on the discoveries that wait for a check. Further ones are ignored.
+const WAITING_MAX: usize = 256;
+/// The time for which a client beside this gateway can fetch its result. A later question gets a new check.
+const KEEP: Duration = Duration::from_secs(10);
+/// Limit on these results. Beyond it, the oldest is forgotten.
+const RESULTS_MAX: usize = 1024;
+
+/// A discovery that has arrived on our broker.
+#[derive(Clone, Debug)]
+pub(super) struct Arrived {
+    pub(super) request: RequestId,
+    pub(super) scope: Scope,
+    /// The gateway that has sent it; `None` if its client is on our broker.
+    pub(super) from: Option<GatewayId>,
+}
+
+/// The checks that are wanted, the one in progress, and the results for the clients on our broker.
+#[derive(Debug, Default)]
+pub(super) struct Checks {
+    /// The discoveries that need a new check, each with the time of its question.
+    waiting: VecDeque<(Arrived, Duration)>,
+    running: Option<Running>,
+    /// The number of checks so far.
+    count: u64,
+    /// The time at which the budget will have earned these checks.
+    earned: Duration,
+    results: ExpiringMap<String, (Scope, Attendance)>,
+}
+
+#[derive(Debug)]
+struct Running {
+    began: Duration,
+    discoveries: Vec<Arrived>,
+}
+
+impl Checks {
+    /// Notes that a discovery needs a check which begins after now.
+    pub(super) fn want(&mut self, discovery: Arrived, now: Duration) {
+        let has_room = self.waiting.len() < WAITING_MAX;
+        if discovery.from.is_none() {
+            let result = if has_room { Attendance::Awaited } else { Attendance::Unknown };
+            self.keep(&discovery, result, now);
+        }
+        if has_room {
+            self.waiting.push_back((discovery, now));
+        }
+    }
+
+    /// Returns this gateway's part for a client on our broker, or `None` if that has not asked yet.
+    pub(super) fn result(
+        &self,
+        request: &RequestId,
+        scope: &Scope,
+        now: Duration,
+    ) -> Option<Attendance> {
+        let (checked, result) = self.results.get(request.as_str(), now)?;
+        Some(if checked == scope { result.clone() } else { Attendance::Unknown })
+    }
+
+    /// Gives up a check that takes too long, and begins the next one if the budget allows it.
+    pub(super) fn advance(&mut self, now: Duration) -> Option<Action> {
+        self.results.expire(now);
+        if self.next_deadline()? > now {
+            return None;
+        }
+        if self.running.is_some() {
+            self.on_checked(QuestionId(self.count), None, now);
+            return None;
+        }
+        self.waiting.retain(|(_, asked)| now < *asked + WAIT_MAX);
+        let scope = self.waiting.front()?.0.scope.clone();
+        let (served, others): (VecDeque<_>, _) =
+            self.waiting.drain(..).partition(|(discovery, _)| discovery.scope == scope);
+        self.waiting = others;
+        let discoveries = served.into_iter().map(|(discovery, _)| discovery).collect();
+        self.running = Some(Running { began: now, discoveries });
+        self.count += 1;
+        Some(Action::CheckAttendance { check: QuestionId(self.count), scope })
+    }
+
+    /// Ends a check, and charges its duration. Returns the discoveries of other gateways that it has served.
+    pub(super) fn on_checked(
+        &mut self,
+        check: QuestionId,
+        servers: Option<&ConfirmedServers>,
+        now: Duration,
+    ) -> Vec<Arrived> {
+        let Some(Running { began, discoveries }) = self.running.take_if(|_| check.0 == self.count)
+        else {
+            return Vec::new();
+        };
+        self.earned =
+            self.earned.max(began) + now.saturating_sub(began).min(TIMEOUT) * BUDGET_FACTOR;
+        let (own, others): (Vec<_>, _) =
+            discoveries.into_iter().partition(|discovery| discovery.from.is_none());
+        for discovery in own {
+            self.keep(&discovery, servers.cloned().into(), now);
+        }
+        others
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Duration> {
+        match &self.running {
+            Some(running) => Some(running.began + TIMEOUT),
+            None => self
+                .waiting
+                .front()
+                .map(|(_, asked)| self.earned.saturating_sub(SAVED_MAX).max(*asked)),
+        }
+    }
+
+    fn keep(&mut self, discovery: &Arrived, result: Attendance, now: Duration) {
+        let entry = (discovery.scope.clone(), result);
+        self.results.insert(discovery.request.to_string(), entry, now + KEEP);
+        if self.results.len() > RESULTS_MAX {
+            self.results.pop_first();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MILLISECOND: Duration = Duration::from_millis(1);
+
+    fn discovery(number: u32) -> Arrived {
+        Arrived {
+            request: format!("{number:032x}").parse().unwrap(),
+            scope: Scope { collective: "mcollective".parse().unwrap(), agent: None },
+            from: None,
+        }
+    }
+
+    fn result(checks: &Checks, number: u32, now: Duration) -> Attendance {
+        let Arrived { request, scope, .. } = discovery(number);
+        checks.result(&request, &scope, now).unwrap()
+    }
+
+    fn begin(checks: &mut Checks, now: Duration) -> Option<QuestionId> {
+        let Action::CheckAttendance { check, .. } = checks.advance(now)? else { panic!() };
+        Some(check)
+    }
+
+    #[test]
+    fn check_serves_only_discoveries_that_arrived_before_it_began() {
+        let mut checks = Checks::default();
+        let servers = ConfirmedServers::default();
+        checks.want(discovery(1), Duration::ZERO);
+        checks.want(discovery(2), Duration::ZERO);
+        let first = begin(&mut checks, Duration::ZERO).unwrap();
+        checks.want(discovery(3), MILLISECOND);
+        assert_eq!(begin(&mut checks, MILLISECOND), None, "one at a time");
+
+        let now = MILLISECOND * 2;
+        checks.on_checked(first, Some(&servers), now);
+
+        let confirmed = Attendance::Servers(servers);
+        let results = [1, 2, 3].map(|number| result(&checks, number, now));
+        assert_eq!(results, [confirmed.clone(), confirmed, Attendance::Awaited]);
+        assert!(begin(&mut checks, now).is_some());
+    }
+
+    #[test]
+    fn result_that_comes_too_late_does_not_count_for_the_next_check() {
+        let mut checks = Checks::default();
+        checks.want(discovery(1), Duration::ZERO);
+        let late = begin(&mut checks, Duration::ZERO).unwrap();
+        checks.advance(TIMEOUT);
+        assert_eq!(result(&checks, 1, TIMEOUT), Attendance::Unknown);
+
+        let now = TIMEOUT * BUDGET_FACTOR;
+        checks.want(discovery(2), now);
+        begin(&mut checks, now).unwrap();
+        checks.on_checked(late, Some(&ConfirmedServers::default()), now);
+
+        assert_eq!(result(&checks, 2, now), Attendance::Awaited);
+    }
+
+    #[test]
+    fn flood_keeps_the_servers_busy_for_a_twentieth_of_the_time() {
+        let (duration, total) = (MILLISECOND * 100, Duration::from_secs(1000));
+        let mut checks = Checks::default();
+        let mut busy = Duration::ZERO;
+        for number in 0..10_000 {
+            let now = duration * number;
+            checks.want(discovery(number), now);
+            if let Some(check) = begin(&mut checks, now) {
+                checks.on_checked(check, None, now + duration);
+                busy += duration;
+            }
+        }
+        assert!((total / 20..=(total + SAVED_MAX) / 20 + duration).contains(&busy), "{busy:?}");
+    }
+}

@@ -1,0 +1,140 @@
+//! The end of a discovery before its timeout, once every node that got it has answered.
+//!
+//! The gateways report the [`Attendance`] of each region. If the replies match it, and the client has the
+//! names of the absent nodes, then waiting would not change the result. In any doubt the client gives up
+//! this attempt, and the inquiry continues as if there had been none.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use antiphon_wire::reach::{Attendance, Senders};
+
+use super::Inquiry;
+use crate::known::KnownNodes;
+use crate::{Judgement, Step};
+
+/// The state of the attempt to end early.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum EarlyEnd {
+    /// The inquiry waits for its timeout.
+    Off,
+    /// The gateways' answers are not complete yet, or names are on their way.
+    Possible,
+    /// So many further nodes have to answer.
+    Lacks(u64),
+    Proven,
+}
+
+/// The result of comparing the replies with the attendance of all regions.
+enum Comparison {
+    Impossible,
+    /// A gateway's check has not ended, so another question is due soon.
+    Awaited,
+    /// No gateway has reported on some region. The usual questions continue until one has.
+    Unreported,
+    Lacks(u64),
+    Equal,
+}
+
+impl EarlyEnd {
+    pub(super) fn wants_attendance(self) -> bool {
+        self != Self::Off
+    }
+
+    /// Notes the first reply of a node. Returns true if no further one is expected.
+    pub(super) fn on_new_node(&mut self) -> bool {
+        let Self::Lacks(nodes) = self else { return false };
+        *nodes = nodes.saturating_sub(1);
+        *nodes == 0
+    }
+}
+
+impl Inquiry {
+    /// Returns the next step of the attempt to end early, or [`Step::End`] if it needs none.
+    pub(super) fn review_early_end(&mut self, judgement: &Judgement, now: Duration) -> Step {
+        if self.early_end == EarlyEnd::Off {
+            return Step::End;
+        }
+        let is_in_time = self.attempt.silence.is_none() && !self.attempt.is_final(Some(now));
+        let comparison = match &self.known {
+            Some(known) if is_in_time => self.compare_attendance(known, judgement),
+            Some(_) | None => Comparison::Impossible,
+        };
+        self.early_end = EarlyEnd::Possible;
+        let due = match comparison {
+            Comparison::Impossible => self.give_up_early_end(),
+            Comparison::Awaited => Some(self.attempt.next_quick_poll()),
+            Comparison::Unreported => None,
+            Comparison::Lacks(nodes) => {
+                self.early_end = EarlyEnd::Lacks(nodes);
+                None
+            }
+            Comparison::Equal => self.complete_early_end(now),
+        };
+        due.map_or(Step::End, |due| if due <= now { Step::Ask } else { Step::WaitUntil(due) })
+    }
+
+    /// Ends the attempt. Its names are forgotten, because lists may change until the timeout.
+    pub(super) fn give_up_early_end(&mut self) -> Option<Duration> {
+        if std::mem::replace(&mut self.early_end, EarlyEnd::Off) != EarlyEnd::Off {
+            self.known.iter_mut().for_each(KnownNodes::forget_names);
+        }
+        None
+    }
+
+    fn compare_attendance(&self, known: &KnownNodes, judgement: &Judgement) -> Comparison {
+        let answers = &self.attempt.answers;
+        let regions = answers.attendance();
+        if judgement.has_obstacle() || regions.values().any(|it| *it == Attendance::Unknown) {
+            return Comparison::Impossible;
+        }
+        if regions.values().any(|it| *it == Attendance::Awaited) {
+            return Comparison::Awaited;
+        }
+        let statements = judgement.statements();
+        // Nodes behind an export rule have no row, but may answer. Only the carrier knows whether they can.
+        let lacks_carrier = answers.carried() == 0 && !answers.excluded_regions().is_empty();
+        let lacks_region = statements.keys().any(|region| !regions.contains_key(region));
+        if regions.is_empty() || lacks_carrier || lacks_region {
+            return Comparison::Unreported;
+        }
+        let mut expected = Senders::default();
+        let mut are_equal = true;
+        for (&name, attendance) in &regions {
+            let Attendance::Nodes(nodes) = attendance else { return Comparison::Impossible };
+            if statements.get(name).is_some_and(|statement| !statement.lists_exactly(nodes.nodes)) {
+                return Comparison::Impossible;
+            }
+            expected = expected.merged(*nodes);
+            let origin = Some(name).filter(|name| judgement.own_region() != Some(name));
+            are_equal &= known.answered_from(origin) == *nodes;
+        }
+        match expected.nodes.checked_sub(known.answered()) {
+            // A search that finds no node is often a mistake, whose explanation needs the whole time.
+            Some(0) if are_equal && expected.nodes > 0 => Comparison::Equal,
+            Some(0) | None => Comparison::Impossible,
+            Some(lacking) => Comparison::Lacks(lacking),
+        }
+    }
+
+    /// Fetches the names of absent nodes, and then ends. Returns the time of the next question for them.
+    fn complete_early_end(&mut self, now: Duration) -> Option<Duration> {
+        self.observed.has_all_replies = true;
+        let judgement = self.judge();
+        self.observed.has_all_replies = false;
+        let patience = self.attempt.patience();
+        let Some(known) = self.known.as_mut().filter(|_| judgement.is_beyond_doubt()) else {
+            return self.give_up_early_end();
+        };
+        known.fetch_names(&judgement.statements(), &BTreeSet::new(), patience, now);
+        if known.has_failed_fetch() {
+            return self.give_up_early_end();
+        }
+        let next_question = known.next_question();
+        if next_question.is_none() {
+            self.observed.has_all_replies = true;
+            self.early_end = EarlyEnd::Proven;
+        }
+        next_question
+    }
+}
