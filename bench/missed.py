@@ -2,6 +2,7 @@
 
 names  searches a large region while a hundredth of its nodes answers, is silent, or is not connected
 sites  counts the bytes that a search costs the broker of a hub
+end    compares the time of a command with that of the previous release, and of Choria's client
 
 Needs root, ip and openssl. Run it with `make bench-missed`."""
 
@@ -16,13 +17,14 @@ from pathlib import Path
 from typing import Any
 
 from fleet import BROKERS, MONITORS, Layout, connect
+from last_answer import measure_end
 from lines.choria import BROADCAST, Call, Nats, echoed, transport_end, transport_start
 from lines.namespace import missing_requirement
 from lines.site import Failure, Programs
 from reach import Ended, User
 from sites import SITE, SPOKES, isolate, running
 
-PARTS = ["names", "sites"]
+PARTS = ["names", "sites", "end"]
 # The number of connections among which the nodes are divided. Those of one become absent.
 GROUPS = 100
 # The searches after a change within which the region's list must have followed it.
@@ -124,12 +126,16 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--antiphon", type=Path, required=True, help="the program to measure")
     parser.add_argument("--nats-server", type=Path, required=True, help="the broker's program")
+    parser.add_argument("--previous", type=Path, help="the program of the previous release, for end")
+    parser.add_argument("--choria", type=Path, help="the program from tests/choria, for end")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, metavar="PART", help=", ".join(PARTS))
     parser.add_argument("--nodes", type=int, default=50_000, help="the nodes of names")
     parser.add_argument("--timeout", type=int, default=5, help="the seconds in which they must have answered")
     parser.add_argument("--sites", type=int, default=50, help="the sites of the hub")
     parser.add_argument("--rounds", type=int, default=5, help="the searches for each median")
     arguments = parser.parse_args()
+    if "end" in arguments.only and not arguments.previous:
+        parser.error("the part end needs --previous")
     programs = Programs(arguments.antiphon.resolve(), arguments.nats_server.resolve())
     if reason := missing_requirement():
         sys.exit(f"cannot build the networks: {reason}")
@@ -139,6 +145,9 @@ def main() -> None:
             asyncio.run(measure_names(programs, arguments))
         if "sites" in arguments.only:
             asyncio.run(measure_sites(programs, arguments))
+        if "end" in arguments.only:
+            choria = arguments.choria and arguments.choria.resolve()
+            asyncio.run(measure_end(programs, arguments.previous.resolve(), choria, arguments.rounds))
     except Failure as failure:
         sys.exit(str(failure))
 

@@ -8,6 +8,8 @@ WAN_FLAGS ?=
 SITES_FLAGS ?=
 # More arguments for bench-services, for example --nodes 3000.
 SERVICES_FLAGS ?=
+# More arguments for bench-missed, for example --only end.
+MISSED_FLAGS ?=
 # More arguments for bench-state, for example --quick.
 GROWTH_FLAGS ?=
 # More arguments for the benchmark harness, for example --quick or a part of a name.
@@ -48,10 +50,13 @@ bench-reach: ## measure: Measure the client's question to gateways: false alarms
 	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/reach.py --nats-server "$$NATS_SERVER" \
 	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" --previous "$(or $(PREVIOUS),$$(.ci/earlier-release 1))"
 
-bench-missed: ## measure: Measure what the names of missed nodes cost, and a search at a hub with 50 sites (root)
+# The program that is built without PREVIOUS is not optimised. Without Go, Choria's client is left out.
+bench-missed: ## measure: Measure the time of commands, the names of missed nodes, and a search at a hub with 50 sites (root)
 	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
-	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/missed.py --nats-server "$$NATS_SERVER" \
-	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)"
+	$(WITH_NATS) && { $(WITH_CHORIA) || [ $$? = 77 ]; } \
+	  && PYTHONPATH=tests/network python3 -B bench/missed.py --nats-server "$$NATS_SERVER" \
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" --previous "$(or $(PREVIOUS),$$(.ci/earlier-release 1))" \
+	  $${CHORIA:+--choria "$$CHORIA"} $(MISSED_FLAGS)
 
 bench-broker: ## measure: Measure what 10,000 nodes and two stopped gateways cost a broker (needs 5 GiB)
 	$(WITH_NATS) && python3 -B bench/broker.py --nats-server "$$NATS_SERVER"

@@ -1,0 +1,258 @@
+"""The part `end` of `make bench-missed`: the time of a command from its start to its exit.
+
+Each program has a fabric of its own, and their commands run in turn."""
+
+import asyncio
+import base64
+import contextlib
+import json
+import statistics
+import subprocess
+import tempfile
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from fleet import BROKERS, LINKS, MONITORS, Fleet, Layout, connect
+from lines.choria import BROADCAST, Call, Nats, compact, echoed, transport_end, transport_start
+from lines.site import Failure, Programs
+from reach import Ended, User
+
+# The first port of the routes between servers, and of the relays that delay links.
+ROUTES, RELAYS = 22_000, 26_000
+# The difference between the ports of two fabrics.
+PORTS_PER_FABRIC = 100
+# The seconds in which a fabric must have started, and its lists must have followed a change.
+SETTLING = 180
+CHORIA_USER = "bob.mcollective"
+PONG = compact({"action": "ping", "statuscode": 0, "statusmsg": "OK", "data": {"pong": 0}})
+
+
+@dataclass(frozen=True)
+class Setup:
+    """A row of the table. The client is in the first region."""
+
+    title: str
+    # The number of servers in each region. Each has a gateway, which has only the monitor of that server.
+    servers: tuple[int, ...] = (1, 1, 1)
+    # The number of nodes in each region.
+    nodes: tuple[int, ...] = (10, 10, 10)
+    # The number of nodes that share a connection.
+    shared: int = 1
+    round_trip: float = 0
+    options: str = ""
+    # The fate of the last node: "off", "silent", or none.
+    fault: str = ""
+
+
+SETUPS = [
+    Setup("three regions of 10 nodes, one node off", fault="off"),
+    Setup("two regions of 200 nodes, 80 ms apart; one has three servers", (1, 3), (200, 200), round_trip=0.08),
+    Setup("three regions, a filter", options="-F kernel=Linux"),
+    Setup("three regions, one node silent", fault="silent"),
+    Setup("50,000 nodes on one server", (1, 1), (0, 50_000), shared=500, options="--discovery-timeout 5"),
+]
+
+
+class Nodes:
+    """Nodes that share a connection. They match every filter, and answer every action like a ping."""
+
+    def __init__(self, names: list[str]) -> None:
+        self.names = names
+        self.is_silent = False
+
+    async def serve(self, port: int) -> None:
+        agents = [f"mcollective.broadcast.agent.{agent}" for agent in ("rpcutil", "puppet")]
+        subjects = [subject for name in self.names for subject in (f"mcollective.node.{name}", *agents)]
+        nats = Nats(await connect(port), BROADCAST, *subjects)
+        try:
+            async for subject, payload in nats.messages():
+                if not self.is_silent:
+                    self.answer(nats, subject, json.loads(payload))
+        finally:
+            nats.writer.close()
+
+    def answer(self, nats: Nats, subject: str, outer: dict[str, dict[str, object]]) -> None:
+        envelope = json.loads(json.loads(base64.b64decode(str(outer["data"])))["message"])["envelope"]
+        call = Call(envelope["agent"], {}, identifier=envelope["requestid"])
+        names = self.names if subject == BROADCAST else [subject.removeprefix("mcollective.node.")]
+        # A discovery reads only the headers, so one body is enough.
+        start = transport_start(call.secure_reply(names[0], "pong" if subject == BROADCAST else PONG))
+        for name in names:
+            end = transport_end({"mc_sender": name, **echoed(outer["headers"])})
+            nats.publish(str(outer["headers"]["reply-to"]), start + end)
+
+
+async def carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, delay: float) -> None:
+    """Copies one direction of a connection, with a delay."""
+    loop = asyncio.get_running_loop()
+    with contextlib.suppress(ConnectionError):
+        while data := await reader.read(1 << 16):
+            loop.call_later(delay, writer.write, data)
+    loop.call_later(delay, writer.close)
+
+
+async def relay(port: int, target: int, delay: float) -> None:
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        far_reader, far_writer = await connect(target)
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.gather(carry(reader, far_writer, delay), carry(far_reader, writer, delay))
+
+    with contextlib.closing(await asyncio.start_server(serve, "127.0.0.1", port)):
+        await asyncio.Event().wait()
+
+
+class Fabric(Fleet):
+    """The processes of one setup. `first` is added to all ports."""
+
+    def __init__(self, programs: Programs, folder: Path, setup: Setup, first: int) -> None:
+        super().__init__(programs, folder, Layout(len(setup.servers)))
+        self.setup, self.first = setup, first
+        self.nodes: list[Nodes] = []
+
+    def start_all(self) -> None:
+        self.openssl("req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=CA -keyout ca-key.pem -out ca.pem")
+        self.openssl("genrsa -out key.pem 2048")
+        # Choria's client insists on TLS. One certificate serves it and the brokers.
+        self.openssl(
+            f"req -x509 -key key.pem -CA ca.pem -CAkey ca-key.pem -subj /CN={CHORIA_USER} -out choria.pem"
+            " -addext basicConstraints=critical,CA:FALSE -addext subjectAltName=IP:127.0.0.1"
+        )
+        index = self.first
+        places = []
+        for region, servers, nodes in zip(self.regions, self.setup.servers, self.setup.nodes, strict=True):
+            cluster = range(index, index + servers)
+            index += servers
+            for machine in cluster:
+                self.start_machine(region, machine, cluster)
+            names = [f"web{number}.{region}.example.net" for number in range(nodes)]
+            for start in range(0, nodes, self.setup.shared):
+                self.nodes.append(Nodes(names[start : start + self.setup.shared]))
+                places.append(BROKERS + cluster[len(places) % servers])
+        self.tasks += [asyncio.create_task(nodes.serve(port)) for nodes, port in zip(self.nodes, places, strict=True)]
+
+    def start_machine(self, region: str, index: int, cluster: range) -> None:
+        name = f"{region}-{index}"
+        routes = ", ".join(f"nats://127.0.0.1:{ROUTES + other}" for other in cluster)
+        joined = f"cluster {{ name: {region}, listen: 127.0.0.1:{ROUTES + index}, routes: [{routes}] }}"
+        (self.folder / f"{name}.conf").write_text(f"""server_name: {name}
+listen: 127.0.0.1:{BROKERS + index}
+http: 127.0.0.1:{MONITORS + index}
+tls {{ cert_file: choria.pem, key_file: key.pem }}
+allow_non_tls: true
+{joined if len(cluster) > 1 else ""}
+""")
+        self.brokers.append(self.spawn(f"{name}-broker", self.programs.nats_server, "--config", f"{name}.conf"))
+        dialled = RELAYS if self.setup.round_trip else LINKS
+        if self.setup.round_trip:
+            self.tasks.append(asyncio.create_task(relay(RELAYS + index, LINKS + index, self.setup.round_trip / 2)))
+        self.certify(region, name, f"{name}.pem")
+        (self.folder / f"{name}.toml").write_text(f"""fabric = "acme"
+region = "{region}"
+gateway = "{name}"
+[broker]
+servers = ["nats://127.0.0.1:{BROKERS + index}"]
+monitors = ["http://127.0.0.1:{MONITORS + index}"]
+[export]
+collectives = ["mcollective"]
+[admin]
+listen = "unix:{self.folder}/{name}.sock"
+[link]
+listen = "127.0.0.1:{LINKS + index}"
+advertise = "127.0.0.1:{dialled + index}"
+seeds = ["127.0.0.1:{dialled + self.first}"]
+tls = {{ certificate = "{name}.pem", key = "key.pem", ca = "ca.pem" }}
+""")
+        self.start_gateway(name)
+
+    async def settle(self, user: User) -> None:
+        """Waits until the lists have all nodes, and then brings about the fault."""
+        names = [name for nodes in self.nodes for name in nodes.names]
+        await until(user, lambda ended: ended.code == 0 and len(ended.output.split()) == len(names))
+        # A node can only be missed once a list has it.
+        self.nodes[-1].is_silent = True
+        await until(user, lambda ended: ended.code == 1 and "(silent)" in ended.output)
+        self.nodes[-1].is_silent = self.setup.fault == "silent"
+        if self.setup.fault == "off":
+            self.tasks.pop().cancel()
+            await until(user, lambda ended: "(not connected)" in ended.output)
+
+    def answering(self) -> int:
+        return sum(self.setup.nodes) - bool(self.setup.fault)
+
+
+async def until(user: User, holds: Callable[[Ended], bool]) -> None:
+    deadline = time.monotonic() + SETTLING
+    while not holds(ended := await user.start("find --strict --discovery-timeout 4")):
+        if time.monotonic() > deadline:
+            raise Failure(f"the fabric has not settled; exit code {ended.code}: {ended.output[-600:]}")
+        await asyncio.sleep(0.5)
+
+
+@contextlib.asynccontextmanager
+async def running(programs: Programs, setup: Setup, first: int) -> AsyncIterator[tuple[Fabric, User]]:
+    with tempfile.TemporaryDirectory(prefix="antiphon-end-") as folder:
+        fabric = Fabric(programs, Path(folder), setup, first)
+        try:
+            fabric.start_all()
+            user = User(programs.antiphon, fabric.folder, BROKERS + first)
+            await fabric.settle(user)
+            yield fabric, user
+        finally:
+            fabric.stop()
+
+
+def ask_with_choria(choria: Path, fabric: Fabric) -> Awaitable[Ended]:
+    """Runs the request with Choria's client, which prints a line for each answer."""
+    (fabric.folder / "choria.conf").write_text(f"""collectives = mcollective
+loglevel = fatal
+plugin.choria.use_srv = false
+plugin.choria.middleware_hosts = nats://127.0.0.1:{BROKERS + fabric.first}
+plugin.security.provider = file
+plugin.security.file.certificate = choria.pem
+plugin.security.file.key = key.pem
+plugin.security.file.ca = ca.pem
+""")
+    environment = {**fabric.environment, "MCOLLECTIVE_CERTNAME": CHORIA_USER}
+
+    def run() -> Ended:
+        began = time.monotonic()
+        line = [str(choria), "choria.conf", "req", "rpcutil", "ping"]
+        done = subprocess.run(line, cwd=fabric.folder, env=environment, capture_output=True, text=True)
+        return Ended(done.returncode, done.stdout + done.stderr, time.monotonic() - began)
+
+    return asyncio.to_thread(run)
+
+
+async def seconds_of(command: Awaitable[Ended], fabric: Fabric) -> float:
+    ended = await command
+    if ended.code != 0 or ended.output.count(".example.net") < fabric.answering():
+        raise Failure(f"{fabric.setup.title}: exit code {ended.code}: {ended.output[-600:]}")
+    return ended.seconds
+
+
+async def measure_row(setup: Setup, programs: list[Programs], choria: Path | None, rounds: int) -> str:
+    async with contextlib.AsyncExitStack() as stack:
+        fabrics = [
+            await stack.enter_async_context(running(own, setup, number * PORTS_PER_FABRIC))
+            for number, own in enumerate(programs)
+        ]
+        times: list[list[float]] = [[] for _ in fabrics]
+        of_choria = []
+        for _ in range(rounds):
+            for seconds, (fabric, user) in zip(times, fabrics, strict=True):
+                seconds.append(await seconds_of(user.start(f"req rpcutil ping --senders {setup.options}"), fabric))
+            # The stand-in for Choria's command has no options.
+            if choria and not setup.options:
+                of_choria.append(await seconds_of(ask_with_choria(choria, fabrics[0][0]), fabrics[0][0]))
+    ours, previous = (statistics.median(seconds) for seconds in times)
+    theirs = f"{statistics.median(of_choria):.2f}" if of_choria else "–"
+    return f"| {setup.title} | {ours:.3f} | {previous:.3f} | {ours / previous:.2f} | {theirs} |"
+
+
+async def measure_end(programs: Programs, previous: Path, choria: Path | None, rounds: int) -> None:
+    print("| `req rpcutil ping`, seconds | this program | the previous one | ratio | Choria's client |")
+    print("|---|--:|--:|--:|--:|")
+    for setup in SETUPS:
+        print(await measure_row(setup, [programs, replace(programs, antiphon=previous)], choria, rounds), flush=True)
