@@ -51,12 +51,12 @@ pub struct Batches {
     pub pause: Duration,
 }
 
-/// The way in which the client has learnt of the nodes of a call.
+/// The treatment of a call's silent nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Recipients {
-    /// They have answered, or the caller explains their silence itself.
-    Found,
-    /// They were only named, and so may be behind an export rule.
+    /// The client waits for all of them.
+    Awaited,
+    /// They were only named, so the client does not wait for those behind an export rule.
     Named,
 }
 
@@ -102,7 +102,7 @@ pub async fn call(
     call: &Call<'_>,
     progress: &mut dyn FnMut(Progress<'_>),
 ) -> Result<Results, CallError> {
-    call_on(Recipients::Found, client, call, progress).await
+    call_on(Recipients::Awaited, client, call, progress).await
 }
 
 /// Runs an action like [`call`], with a request id that the caller chose.
@@ -115,7 +115,7 @@ pub async fn call_as(
     call: &Call<'_>,
     progress: &mut dyn FnMut(Progress<'_>),
 ) -> Result<Results, CallError> {
-    run(client, id, call, Recipients::Found, progress).await
+    run(client, id, call, Recipients::Awaited, progress).await
 }
 
 /// Runs an action like [`call`], on nodes that may not have shown their regions.

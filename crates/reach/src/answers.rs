@@ -35,6 +35,8 @@ pub(crate) struct Answers {
     named_since: BTreeMap<String, Duration>,
     /// The first question that has asked for counts up to the current end of listening.
     pub(crate) counts_from: usize,
+    /// True while the tallies that came with the attendance count, because the search may end early.
+    pub(crate) uses_early_tallies: bool,
 }
 
 /// The merged reports about one region.
@@ -49,8 +51,9 @@ pub(crate) struct Region<'a> {
 }
 
 impl Region<'_> {
-    fn add_tallies(&mut self, via: &str, report: &RegionReport) {
-        for (gateway, tally) in &report.tallies {
+    fn add_tallies(&mut self, via: &str, report: &RegionReport, uses_early: bool) {
+        let is_early = uses_early && report.tallies.is_empty();
+        for (gateway, tally) in if is_early { &report.early_tallies } else { &report.tallies } {
             self.tallies.push((Source { via: via.to_owned(), gateway: gateway.clone() }, *tally));
         }
         if self.report.lost_sibling.is_none() {
@@ -212,7 +215,7 @@ impl Answers {
                 // A gateway that has stopped answering would give no names. Its siblings have the list of
                 // the client's region too, but only the carrier has the tallies of the others.
                 if self.is_current(received) || !report.is_local {
-                    region.add_tallies(&received.answer.gateway, report);
+                    region.add_tallies(&received.answer.gateway, report, self.uses_early_tallies);
                 }
                 let merged = &mut region.report;
                 merged.has_agent |= report.has_agent;

@@ -94,13 +94,13 @@ impl Inquiry {
     pub(crate) fn allow_early_end(&mut self) {
         if self.observed.audience != Audience::Selected && !self.observed.is_federated {
             self.early_end = EarlyEnd::Possible;
+            self.attempt.answers.uses_early_tallies = true;
         }
     }
 
     /// Continues with a repetition of the request. The replies so far still count, except for those
     /// of regions in doubt, whose other replies may have been swallowed.
     pub(crate) fn repeat(&mut self, sent: Sent, now: Duration) {
-        self.give_up_early_end();
         let judgement = self.judge();
         for missing in judgement.missing().regions {
             self.observed.answered.remove(&missing.region);
@@ -204,6 +204,9 @@ impl Inquiry {
         if self.is_unneeded {
             return Finding::Unneeded;
         }
+        if self.early_end != EarlyEnd::Proven {
+            self.give_up_early_end();
+        }
         let as_of = self.attempt.answers.as_of();
         if as_of.is_none() && !self.has_judged {
             if self.attempt.is_interrupted {
@@ -233,12 +236,12 @@ impl Inquiry {
             let end = self.attempt.listen_until;
             return if now < end { Step::WaitUntil(end) } else { Step::End };
         }
-        let judgement = self.judge();
-        self.attempt.follow_delays(&judgement, now);
-        let early = self.review_early_end(&judgement, now);
+        let early = self.review_early_end(now);
         if self.early_end == EarlyEnd::Proven {
             return Step::End;
         }
+        let judgement = self.judge();
+        self.attempt.follow_delays(&judgement, now);
         let regions = self.review_regions(&judgement, now);
         regions.or_sooner(self.review_nodes(&judgement, now)).or_sooner(early)
     }

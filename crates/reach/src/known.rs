@@ -158,16 +158,16 @@ impl KnownNodes {
         all.map(|replies| replies.summary.nodes).sum()
     }
 
-    /// Forgets all names, so that they are fetched again.
-    pub(crate) fn forget_names(&mut self) {
-        self.lists_mut().for_each(List::drop_fetch);
+    /// Forgets the tallies, and the names behind them.
+    pub(crate) fn forget_lists(&mut self) {
+        self.regions.clear();
         self.names = 0;
     }
 
-    /// Returns true if names were refused, or have not arrived in time.
-    pub(crate) fn has_failed_fetch(&self) -> bool {
+    /// Returns true if names have not arrived in time.
+    pub(crate) fn has_expired_fetch(&self) -> bool {
         let lists = self.regions.values().flat_map(|region| &region.lists);
-        lists.filter_map(List::fetch).any(Fetch::has_failed)
+        lists.filter_map(List::fetch).any(Fetch::has_expired)
     }
 
     /// Lets the repetition of a ping ask again for the names that have not arrived.

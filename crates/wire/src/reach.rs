@@ -182,6 +182,9 @@ pub struct RegionReport {
     /// list, or until its replies are counted.
     #[serde(skip_serializing_if = "is_default")]
     pub tallies: BTreeMap<String, Tally>,
+    /// The tallies that came with its [`Attendance`]. They count only for a client that ends early.
+    #[serde(skip_serializing_if = "is_default")]
+    pub early_tallies: BTreeMap<String, Tally>,
     /// A gateway of the client's own region that has died without notice, perhaps with its broker.
     #[serde(skip_serializing_if = "is_default")]
     pub lost_sibling: Option<String>,

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::{
     MonitorUrl, Monitors, connection_number,
-    documents::{Routez, Subsz, Varz},
+    documents::{Connz, Routez, Subsz, Varz},
     escaped,
     http::Client,
 };
@@ -18,6 +18,9 @@ use super::{
 const TIMEOUT: Duration = Duration::from_millis(900);
 /// Limit on the subscriptions of a server that is asked.
 const SUBSCRIPTIONS_MAX: u64 = 100_000;
+
+/// Limit on the connections that listen with wildcards outside a queue group. Each costs a request.
+const LISTENERS_MAX: usize = 16;
 
 /// The subscribers on one server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,8 +42,8 @@ impl Monitors {
     /// Asks the servers with these ids for the subscribers of some subjects, in the caller's account.
     ///
     /// # Errors
-    /// Returns the reason if one of them does not answer in time, is too large, or has leaf connections or
-    /// NATS gateways, behind which it would not show subscribers.
+    /// Returns the reason if one of them does not answer in time, is too large, or may pass the
+    /// messages on to subscribers that it does not show: by leaf connections, NATS gateways or imports.
     pub async fn subscribers(
         &self,
         mut servers: BTreeSet<String>,
@@ -89,12 +92,36 @@ impl Monitors {
         let query =
             format!("/subsz?subs=1&limit={SUBSCRIPTIONS_MAX}{}", account.unwrap_or_default());
         let mut connections = Vec::new();
+        let mut listeners = BTreeSet::new();
         for subject in subjects {
             let page: Subsz = client.get(&format!("{query}&test={}", escaped(subject))).await?;
-            let exact = page.subscriptions_list.iter().filter(|found| found.subject == *subject);
-            connections.push(exact.map(|found| connection_number(&varz, found.cid)).collect());
+            let (exact, wildcards): (Vec<_>, Vec<_>) =
+                page.subscriptions_list.iter().partition(|found| found.subject == *subject);
+            connections
+                .push(exact.iter().map(|found| connection_number(&varz, found.cid)).collect());
+            // Gateways subscribe in queue groups.
+            let ungrouped = wildcards.iter().filter(|found| found.qgroup.is_empty());
+            listeners.extend(ungrouped.map(|found| found.cid));
+        }
+        if !are_clients(&mut client, &listeners).await? {
+            return Err(format!("{url} may pass discoveries on, for example to another account"));
         }
         let routez: Routez = client.get("/routez").await?;
         Ok(Some(ServerSubscribers { id: varz.server_id, routes: routez.servers(), connections }))
     }
+}
+
+/// Returns true if these are a few open connections. The server imports a service from another account with
+/// a subscription of its own, whose number belongs to none.
+async fn are_clients(client: &mut Client, cids: &BTreeSet<u64>) -> Result<bool, String> {
+    if cids.len() > LISTENERS_MAX {
+        return Ok(false);
+    }
+    for cid in cids {
+        let page: Connz = client.get(&format!("/connz?cid={cid}")).await?;
+        if !page.connections.iter().any(|found| found.cid == *cid && found.stop.is_zero()) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }

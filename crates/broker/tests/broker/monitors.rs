@@ -151,6 +151,45 @@ async fn only_the_account_of_our_own_connection_counts() {
 }
 
 #[tokio::test]
+async fn subscribers_are_exact_and_unknown_beside_an_imported_service() {
+    const DISCOVERY: &str = "mcollective.broadcast.agent.discovery";
+    let import = "imports: [{service: {account: OTHER, subject: 'mcollective.broadcast.agent.>'}}]";
+    for imports in ["", import] {
+        let server = NatsServer::start(&format!(
+            "accounts {{\nPROD {{ users: [{{user: prod, password: x}}]\n{imports} }}\n\
+             OTHER {{ exports: [{{service: 'mcollective.broadcast.agent.>'}}] }} }}\nno_auth_user: prod"
+        ))
+        .await;
+        let mut node = Client::connect(config(&[server.url()])).await;
+        node.subscribed(DISCOVERY).await;
+        let mut tool = Client::start(config(&[server.url()]));
+        let connection = tool.connected().await;
+        tool.subscribed("mcollective.>").await;
+        let monitors = Monitors::new(vec![server.monitor().parse().unwrap()], None);
+        monitors.set_connection(&connection);
+        let mut read = Vec::new();
+        let of_node =
+            |found: &Subscriber<'_>| found.connection.filter(|_| found.subjects == [DISCOVERY]);
+        monitors.read(|found| read.extend(of_node(found))).await;
+
+        let found = loop {
+            let found =
+                monitors.subscribers([connection.id.clone()].into(), &[DISCOVERY.to_owned()]).await;
+            // The time limit for this query is short.
+            if !found.as_ref().is_err_and(|why| why.contains("took too long")) {
+                break found;
+            }
+        };
+
+        if imports.is_empty() {
+            assert_eq!((read.len(), &found.unwrap()[0].connections), (1, &vec![read.clone()]));
+        } else {
+            assert!(found.unwrap_err().contains("another account"));
+        }
+    }
+}
+
+#[tokio::test]
 async fn room_of_the_own_connection_is_what_max_pending_leaves() {
     let (ours, other) =
         (NatsServer::start("max_pending: 200MB").await, NatsServer::start("").await);

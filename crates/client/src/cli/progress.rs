@@ -15,7 +15,7 @@ pub(super) async fn call_with_bar(
     wanted: bool,
     console: &mut Console,
 ) -> Result<Results, CommandError> {
-    call_with_bar_on(Recipients::Found, client, request, wanted, console).await
+    call_with_bar_on(Recipients::Awaited, client, request, wanted, console).await
 }
 
 /// Does the same as [`call_with_bar`], on nodes that may not have shown their regions.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use antiphon_broker::SubscriptionId;
 use antiphon_wire::reach::Intent;
 use antiphon_wire::{Collective, Filter, Identity};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 
 use super::{Finding, about_routes};
 use crate::client::{Exchange, ExchangeError, Heard, Next, Targets};
@@ -19,9 +19,11 @@ use crate::text::{clean_line, some_nodes};
 
 /// The silence after which the gateways are asked for their rules.
 const ASK_AFTER: Duration = Duration::from_millis(250);
-/// The time limit for that question, because the replies to the request wait meanwhile.
+/// The time limit for these questions, because the replies to the request wait meanwhile.
 const ASK_TIMEOUT: Duration = Duration::from_millis(250);
-/// The time after the ping from which a node that ignores it may be behind the rule too.
+/// The time after an answer from behind a rule in which a node of the same name may answer from elsewhere.
+const NAMESAKE_WAIT: Duration = Duration::from_millis(250);
+/// The time after the ping from which a node that ignores it may be where the ping cannot get.
 const PING_WAIT: Duration = Duration::from_secs(1);
 /// The maximum number of regions to name.
 const NAMED: usize = 20;
@@ -37,7 +39,7 @@ pub(crate) struct RuleWatch<'a> {
 enum Stage {
     /// The nodes have until this time before the gateways are asked. It is `None` until the request has left.
     Waiting(Option<Instant>),
-    Pinged(Ping),
+    Pinged(Box<Ping>),
     /// No rule applies, or the gateways have not answered.
     Over,
 }
@@ -46,12 +48,16 @@ enum Stage {
 struct Ping {
     /// The subscription for its answers; `None` if it could not be signed.
     answers: Option<SubscriptionId>,
+    /// The regions from which a rule keeps the action.
     excluded: BTreeSet<String>,
+    /// Those among them that no warning has named yet.
+    unnamed: BTreeSet<String>,
     unanswered: BTreeSet<String>,
+    /// The nodes that have answered only from excluded regions.
     behind_rule: BTreeSet<String>,
-    /// The excluded regions that the user has been told of.
-    named: BTreeSet<String>,
-    /// The time at which the other ones are named, if a silent node has not answered the ping by then.
+    /// The time from which these are not awaited.
+    give_up_at: Instant,
+    /// The time at which the other regions are named, if a silent node has not answered the ping by then.
     name_at: Option<Instant>,
 }
 
@@ -60,7 +66,7 @@ impl<'a> RuleWatch<'a> {
         Self { collective, agent, action, stage: Stage::Waiting(None) }
     }
 
-    /// Waits for the next reply like [`Exchange::next`]. Returns a rule as trouble, and times out at once
+    /// Waits for the next reply like [`Exchange::next`]. Returns a rule as trouble, and times out early
     /// if all `silent` nodes are behind one.
     pub(crate) async fn next(
         &mut self,
@@ -78,26 +84,24 @@ impl<'a> RuleWatch<'a> {
                         return Ok(next);
                     }
                     let ping = self.ping(exchange, silent, until).await;
-                    self.stage = ping.map_or(Stage::Over, Stage::Pinged);
+                    self.stage = ping.map(Box::new).map_or(Stage::Over, Stage::Pinged);
                     continue;
-                }
-                Stage::Pinged(ping) if silent.is_subset(&ping.behind_rule) => {
-                    return Ok(Next::TimedOut);
                 }
                 Stage::Pinged(ping) => ping,
             };
-            let wake = ping.name_at.map_or(until, |at| at.min(until));
-            let where_to = match exchange.next_or(ping.answers, wake).await? {
+            let end = if silent.is_subset(&ping.behind_rule) { ping.give_up_at } else { until };
+            let wake = ping.name_at.into_iter().fold(end.min(until), Instant::min);
+            let place = match exchange.next_or(ping.answers, wake).await? {
                 Heard::Other { sender, region } => ping.on_answer(&sender, region),
                 Heard::Own(Next::TimedOut) if ping.name_at.take().is_some() => {
                     ping.on_silence(silent)
                 }
                 Heard::Own(next) => return Ok(next),
             };
-            if let Some(where_to) = where_to {
+            if let Some(place) = place {
                 let Self { agent, action, .. } = self;
                 let rule =
-                    format!("your region's policy does not export {agent} {action} to {where_to}");
+                    format!("your region's policy does not export {agent} {action} to {place}");
                 return Ok(Next::Trouble(rule));
             }
         }
@@ -118,30 +122,31 @@ impl<'a> RuleWatch<'a> {
         silent: &BTreeSet<String>,
         until: Instant,
     ) -> Option<Ping> {
-        let excluded = self.excluded(exchange, self.agent, Some(self.action)).await?;
-        if excluded.is_empty() {
-            return None;
-        }
-        // A node that the ping cannot reach may be busy with the action. Its silence is no news until the end.
-        let unpinged = self.excluded(exchange, "discovery", None).await;
-        let is_telling = unpinged.is_some_and(|regions| regions.is_subset(&excluded));
+        let limit = until.min(Instant::now() + ASK_TIMEOUT);
+        let action = (self.agent, Some(self.action));
+        let excluded = self.excluded(exchange, action, limit).await.filter(|it| !it.is_empty())?;
+        let unpinged =
+            self.excluded(exchange, ("discovery", None), limit).await.unwrap_or_default();
         let nodes: Vec<_> =
             silent.iter().filter_map(|node| node.parse::<Identity>().ok()).collect();
         let (client, _) = exchange.lend_client();
         // The gateways are asked about the action afterwards, not about this ping.
-        let action = client.last_sent.take();
+        let last_sent = client.last_sent.take();
         let sent =
             send_ping(client, self.collective, &Filter::default(), Targets::Nodes(&nodes)).await;
         let answers = sent.ok().and_then(|(ping, _)| ping.into_subscription());
-        client.last_sent = action;
-        let is_telling = is_telling && answers.is_some();
+        client.last_sent = last_sent;
+        // Silence points to the rule only if the ping gets to just the regions that the action gets to.
+        // Otherwise the node may yet answer the action, and a warning would make cron send mail.
+        let shows_rule = answers.is_some() && unpinged == excluded;
         Some(Ping {
             answers,
+            unnamed: excluded.clone(),
             excluded,
             unanswered: silent.clone(),
             behind_rule: BTreeSet::new(),
-            named: BTreeSet::new(),
-            name_at: Some(if is_telling { Instant::now() + PING_WAIT } else { until }),
+            give_up_at: until,
+            name_at: Some(if shows_rule { Instant::now() + PING_WAIT } else { until }),
         })
     }
 
@@ -149,8 +154,8 @@ impl<'a> RuleWatch<'a> {
     async fn excluded(
         &self,
         exchange: &mut Exchange<'_>,
-        agent: &str,
-        action: Option<&str>,
+        (agent, action): (&str, Option<&str>),
+        limit: Instant,
     ) -> Option<BTreeSet<String>> {
         let (client, deferred) = exchange.lend_client();
         let caller = client.signer().caller().to_string();
@@ -160,8 +165,7 @@ impl<'a> RuleWatch<'a> {
                 deferred.push_back(event);
             }
         };
-        match timeout(ASK_TIMEOUT, about_routes(client, intent, self.collective, &mut defer)).await
-        {
+        match timeout_at(limit, about_routes(client, intent, self.collective, &mut defer)).await {
             Ok(Ok(Finding::Judged(routes))) => Some(routes.excluded_regions()),
             Ok(Ok(Finding::Unanswered(_) | Finding::Unneeded) | Err(_)) | Err(_) => None,
         }
@@ -171,18 +175,25 @@ impl<'a> RuleWatch<'a> {
 impl Ping {
     /// Notes a node's answer. Returns the end of a warning, if it is the first from an excluded region.
     fn on_answer(&mut self, node: &str, region: Option<String>) -> Option<String> {
-        let node = self.unanswered.take(node)?;
-        let region = region.filter(|region| self.excluded.contains(region))?;
-        let text = format!("region {}, where {node} is", clean_line(&region));
-        self.behind_rule.insert(node);
-        self.named.insert(region).then_some(text)
+        let is_first = self.unanswered.remove(node);
+        let Some(region) = region.filter(|region| self.excluded.contains(region)) else {
+            self.behind_rule.remove(node);
+            return None;
+        };
+        if !is_first {
+            return None;
+        }
+        self.behind_rule.insert(node.to_owned());
+        self.give_up_at = Instant::now() + NAMESAKE_WAIT;
+        self.unnamed
+            .remove(&region)
+            .then(|| format!("region {}, where {node} is", clean_line(&region)))
     }
 
     /// Returns the end of a warning, if a node has answered neither the request nor the ping.
-    fn on_silence(&mut self, silent: &BTreeSet<String>) -> Option<String> {
+    fn on_silence(&self, silent: &BTreeSet<String>) -> Option<String> {
         let node = silent.intersection(&self.unanswered).next()?;
-        let unnamed: Vec<_> =
-            self.excluded.difference(&self.named).map(|it| clean_line(it)).collect();
+        let unnamed: Vec<_> = self.unnamed.iter().map(|region| clean_line(region)).collect();
         let regions = some_nodes(unnamed.iter().map(AsRef::as_ref), NAMED);
         let noun = if unnamed.len() == 1 { "region" } else { "regions" };
         (!unnamed.is_empty())

@@ -45,15 +45,13 @@ impl Gateway {
         if question.via != us.as_str() {
             return NamesRoute::Elsewhere;
         }
-        let source = if question.gateway == us.as_str() {
-            self.nodes.tally(&question.query.scope).map(|tally| (us, tally))
+        let route = if question.gateway == us.as_str() {
+            let tally = self.nodes.tally(&question.query.scope);
+            tally.map(|tally| NamesRoute::Ask { gateway: us.clone(), nodes: tally.known.nodes })
         } else {
-            self.counting.source_of_names(question, self.view(), now)
+            self.counting.route_names(question, self.view(), now)
         };
-        source.map_or(NamesRoute::Refused, |(gateway, tally)| NamesRoute::Ask {
-            gateway: gateway.clone(),
-            nodes: tally.known.nodes,
-        })
+        route.unwrap_or(NamesRoute::Refused)
     }
 
     /// Handles a query or a report, or passes it on.

@@ -29,7 +29,7 @@ pub struct CountMessage {
     /// The age of the discovery for which the count is ordered. A report repeats that of its query. Zero
     /// in messages about attendance.
     pub age: Duration,
-    /// The query or the report.
+    /// The content.
     pub body: CountBody,
 }
 
@@ -103,7 +103,7 @@ pub struct CountedSibling {
 /// The decision about a client's question for the names of missed nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NamesRoute {
-    /// The question is for a sibling.
+    /// This gateway does not answer: the question is for a sibling, or comes too early to be decided.
     Elsewhere,
     /// The client may not have these names.
     Refused,

@@ -20,7 +20,7 @@ pub(super) enum EarlyEnd {
     Off,
     /// The gateways' answers are not complete yet, or names are on their way.
     Possible,
-    /// So many further nodes have to answer.
+    /// The number of nodes that have yet to answer.
     Lacks(u64),
     Proven,
 }
@@ -51,35 +51,38 @@ impl EarlyEnd {
 
 impl Inquiry {
     /// Returns the next step of the attempt to end early, or [`Step::End`] if it needs none.
-    pub(super) fn review_early_end(&mut self, judgement: &Judgement, now: Duration) -> Step {
+    pub(super) fn review_early_end(&mut self, now: Duration) -> Step {
         if self.early_end == EarlyEnd::Off {
             return Step::End;
         }
+        let judgement = self.judge();
         let is_in_time = self.attempt.silence.is_none() && !self.attempt.is_final(Some(now));
         let comparison = match &self.known {
-            Some(known) if is_in_time => self.compare_attendance(known, judgement),
+            Some(known) if is_in_time => self.compare_attendance(known, &judgement),
             Some(_) | None => Comparison::Impossible,
         };
         self.early_end = EarlyEnd::Possible;
-        let due = match comparison {
+        let mut next_question = None;
+        match comparison {
             Comparison::Impossible => self.give_up_early_end(),
-            Comparison::Awaited => Some(self.attempt.next_quick_poll()),
-            Comparison::Unreported => None,
-            Comparison::Lacks(nodes) => {
-                self.early_end = EarlyEnd::Lacks(nodes);
-                None
+            Comparison::Awaited => next_question = Some(self.attempt.next_quick_poll()),
+            Comparison::Unreported => {}
+            Comparison::Lacks(nodes) => self.early_end = EarlyEnd::Lacks(nodes),
+            Comparison::Equal => {
+                self.complete_early_end(now);
+                next_question = self.known.as_ref().and_then(KnownNodes::next_question);
             }
-            Comparison::Equal => self.complete_early_end(now),
-        };
-        due.map_or(Step::End, |due| if due <= now { Step::Ask } else { Step::WaitUntil(due) })
+        }
+        next_question
+            .map_or(Step::End, |due| if due <= now { Step::Ask } else { Step::WaitUntil(due) })
     }
 
-    /// Ends the attempt. Its names are forgotten, because lists may change until the timeout.
-    pub(super) fn give_up_early_end(&mut self) -> Option<Duration> {
+    /// Ends the attempt. Its tallies and names are forgotten, because regions may change or fail until the timeout.
+    pub(super) fn give_up_early_end(&mut self) {
         if std::mem::replace(&mut self.early_end, EarlyEnd::Off) != EarlyEnd::Off {
-            self.known.iter_mut().for_each(KnownNodes::forget_names);
+            self.attempt.answers.uses_early_tallies = false;
+            self.known.iter_mut().for_each(KnownNodes::forget_lists);
         }
-        None
     }
 
     fn compare_attendance(&self, known: &KnownNodes, judgement: &Judgement) -> Comparison {
@@ -117,8 +120,8 @@ impl Inquiry {
         }
     }
 
-    /// Fetches the names of absent nodes, and then ends. Returns the time of the next question for them.
-    fn complete_early_end(&mut self, now: Duration) -> Option<Duration> {
+    /// Fetches the names of absent nodes, and ends once they have arrived or are refused.
+    fn complete_early_end(&mut self, now: Duration) {
         self.observed.has_all_replies = true;
         let judgement = self.judge();
         self.observed.has_all_replies = false;
@@ -127,14 +130,11 @@ impl Inquiry {
             return self.give_up_early_end();
         };
         known.fetch_names(&judgement.statements(), &BTreeSet::new(), patience, now);
-        if known.has_failed_fetch() {
-            return self.give_up_early_end();
-        }
-        let next_question = known.next_question();
-        if next_question.is_none() {
+        if known.has_expired_fetch() {
+            self.give_up_early_end();
+        } else if known.next_question().is_none() {
             self.observed.has_all_replies = true;
             self.early_end = EarlyEnd::Proven;
         }
-        next_question
     }
 }

@@ -25,8 +25,9 @@ pub(super) struct Fetch {
 enum State {
     Open(OpenPage),
     Done,
-    /// The names were refused, or did not arrive in time.
-    Failed,
+    Refused,
+    /// A page did not arrive in time.
+    Expired,
 }
 
 #[derive(Debug)]
@@ -77,21 +78,21 @@ impl Fetch {
         matches!(self.state, State::Done).then_some(&self.names)
     }
 
-    pub(super) fn has_failed(&self) -> bool {
-        matches!(self.state, State::Failed)
+    pub(super) fn has_expired(&self) -> bool {
+        matches!(self.state, State::Expired)
     }
 
     /// Returns the time of the next question, unless the fetch has ended.
     pub(super) fn due(&self) -> Option<Duration> {
         match &self.state {
             State::Open(page) => Some(page.next_question),
-            State::Done | State::Failed => None,
+            State::Done | State::Refused | State::Expired => None,
         }
     }
 
     pub(super) fn expire(&mut self, now: Duration) {
         if matches!(&self.state, State::Open(page) if page.began + self.patience <= now) {
-            self.state = State::Failed;
+            self.state = State::Expired;
         }
     }
 
@@ -119,7 +120,7 @@ impl Fetch {
             page.continues_after.is_none() || page.continues_after > self.query.after
         };
         let Some(mut page) = page.filter(advances) else {
-            self.state = State::Failed;
+            self.state = State::Refused;
             return 0;
         };
         self.query.after = page.continues_after.take();

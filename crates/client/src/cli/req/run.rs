@@ -234,7 +234,7 @@ impl ReqArgs {
         let bar = !self.no_progress && !self.is_terse();
         let mut results = if is_service || !nodes.is_empty() {
             let recipients =
-                if found.have_answered { Recipients::Found } else { Recipients::Named };
+                if found.have_answered { Recipients::Awaited } else { Recipients::Named };
             call_with_bar_on(recipients, session.client, &request, bar, session.console).await?
         } else {
             self.empty_results()

@@ -254,6 +254,8 @@ impl Answering<'_> {
         report.federation = self.federation_name(&view.region);
         if !report.is_local {
             report.tallies = self.gateway.counting.tallies(self.question, &view.region, self.now);
+            report.early_tallies =
+                self.gateway.counting.early_tallies(self.question, &view.region, self.now);
             report.obstacle = self.obstacle(view);
             report.delivery = self.delivery(&view.region);
             report.count = self.gateway.counting.count(

@@ -53,10 +53,12 @@ impl Fabric {
             Tally { known: present.merged(senders(&["us2"])), absent: 1, is_partial: false };
         let share = Share { gateway: "us-1".to_owned(), senders: senders(&["us1"]), refused: 0 };
         let is_counted = now >= TIMEOUT - Duration::from_millis(150);
+        let tally_if = |has: bool| has.then(|| ("us-1".to_owned(), tally)).into_iter().collect();
         let other = RegionReport {
             delivery: Some(Delivery::Confirmed),
             count: Some(if is_counted { Count::Taken(vec![share]) } else { Count::Awaited(None) }),
-            tallies: (now >= CHECKED).then(|| ("us-1".to_owned(), tally)).into_iter().collect(),
+            tallies: tally_if(is_counted),
+            early_tallies: tally_if(now >= CHECKED && question.wants_attendance),
             ..RegionReport::default()
         };
         let nodes = [("N1".to_owned(), senders(&["eu1"]))].into();
@@ -168,11 +170,25 @@ fn another_node_does_not_replace_a_silent_one() {
 }
 
 #[test]
-fn search_with_a_filter_or_without_names_waits() {
+fn search_with_a_filter_waits() {
     let filter = Filter { identity: vec!["/./".to_owned()], ..Filter::default() };
-    for fabric in [Fabric { filter, ..fabric() }, Fabric { gives_names: false, ..fabric() }] {
-        assert_eq!(fabric.search().1, TIMEOUT);
-    }
+    assert_eq!(Fabric { filter, ..fabric() }.search().1, TIMEOUT);
+}
+
+#[test]
+fn region_that_refuses_names_delays_nothing() {
+    let (judgement, took) = Fabric { gives_names: false, ..fabric() }.search();
+    assert!(took < TIMEOUT / 2, "{took:?}");
+    assert_eq!(judgement.unwrap().missed()["us"].unnamed_disconnected, 1);
+}
+
+#[test]
+fn search_that_does_not_end_early_forgets_the_early_tallies() {
+    let edit = |answer: &mut ReachAnswer| us(answer).tallies.clear();
+    let (judgement, _) = Fabric { present: vec!["us1", "us3"], edit, ..fabric() }.search();
+
+    let judgement = judgement.unwrap();
+    assert_eq!((judgement.missed().len(), judgement.unlisted()), (0, ["us".to_owned()].into()));
 }
 
 #[test]
@@ -187,8 +203,8 @@ fn search_waits_in_any_doubt() {
             drop(answer.attendance.insert("ap".to_owned(), Attendance::Nodes(senders(&["ap1"]))))
         },
         |answer| us(answer).doubt = Some("its broker cluster is split".to_owned()),
-        |answer| us(answer).tallies.values_mut().for_each(|tally| tally.is_partial = true),
-        |answer| us(answer).tallies.values_mut().for_each(|tally| tally.absent = 0),
+        |answer| us(answer).early_tallies.values_mut().for_each(|tally| tally.is_partial = true),
+        |answer| us(answer).early_tallies.values_mut().for_each(|tally| tally.absent = 0),
         |answer| {
             let gateway = "eu-2".to_owned();
             answer.siblings.push(Sibling { gateway, is_older: false, heard_ms: Some(10) });

@@ -10,8 +10,8 @@ use bytes::Bytes;
 
 use super::{Counting, LISTEN_MAX, census::Census};
 use crate::{
-    CountBody, CountMessage, CountQuery, CountReport, Creator, Event, GatewayId, Now, RegionId,
-    RequestBody,
+    CountBody, CountMessage, CountQuery, CountReport, Creator, Event, GatewayId, NamesRoute, Now,
+    RegionId, RequestBody,
     gateway::parts::{ledger::Ledger, siblings::Siblings, view::FabricView},
     model::return_address::{ClientKind, ReturnAddress},
 };
@@ -78,22 +78,27 @@ impl Counting {
         tallies.map(|(gateway, tally)| (gateway.to_string(), tally)).collect()
     }
 
-    /// Returns the gateway that a client wants names of, with its tally. Returns `None` unless a node of
-    /// that region has answered the client's discovery.
-    pub(crate) fn source_of_names(
+    /// Decides a client's question for the names in another region. It gets them only if a node of that
+    /// region has answered its discovery.
+    pub(crate) fn route_names(
         &self,
         question: &NamesQuestion,
         view: FabricView<'_>,
         now: Now,
-    ) -> Option<(&GatewayId, Tally)> {
+    ) -> Option<NamesRoute> {
         let search = self.searches.get(&question.request, now.mono)?;
         if search.scope.as_ref() != Some(&question.query.scope) {
             return None;
         }
         let gateway: GatewayId = question.gateway.parse().ok()?;
-        let census =
-            search.regions.get(view.region_of(&gateway)?).filter(|census| census.has_reply())?;
-        census.tallies().find(|(reporter, _)| **reporter == gateway)
+        let census = search.regions.get(view.region_of(&gateway)?)?;
+        // A sibling may have passed on the replies. A client would take a refusal for final, and end early.
+        if census.may_show_reply() {
+            return Some(NamesRoute::Elsewhere);
+        }
+        let mut tallies = census.tallies().chain(census.calls.tallies());
+        let (_, tally) = tallies.find(|(reporter, _)| **reporter == gateway)?;
+        census.has_reply().then_some(NamesRoute::Ask { gateway, nodes: tally.known.nodes })
     }
 
     /// Returns the queries that a client's wish for a count makes necessary.

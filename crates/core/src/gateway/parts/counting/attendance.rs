@@ -1,6 +1,6 @@
 //! The [`Attendance`] of the regions that got a discovery, with which its client can end early.
 //!
-//! A check counts only if it began after the discovery had arrived. On the client's broker, its question
+//! A check counts only if it began after the discovery had got to the broker. On the client's broker, its question
 //! follows the discovery. Other regions are called only once their receipts are here. No message is
 //! repeated, because a client that lacks a result just waits for its timeout.
 
@@ -11,9 +11,9 @@ use antiphon_wire::{
     reach::{Attendance, ConfirmedServers, Delivery, ReachQuestion, Scope, Tally},
 };
 
-use super::{Counting, checks::Arrived};
+use super::{Counting, checks::Arrived, searches::Search};
 use crate::{
-    Action, AttendanceReport, CountBody, CountMessage, GatewayId, QuestionId,
+    Action, AttendanceReport, CountBody, CountMessage, GatewayId, Now, QuestionId, RegionId,
     gateway::parts::{ledger::Ledger, nodes::KnownNodes, view::FabricView},
 };
 
@@ -104,11 +104,31 @@ impl Counting {
         let Some(scope) = question.attendance_scope() else { return BTreeMap::new() };
         let now = view.now.mono;
         let own = self.checks.result(&question.request, scope, now).unwrap_or(Attendance::Unknown);
-        let search = self.searches.get(&question.request, now);
+        let search = self.search_with_attendance(question, now);
         let regions = search.into_iter().flat_map(|search| &search.regions);
         let others = regions.map(|(region, census)| (region, census.calls.attendance()));
         let all = others.chain([(&view.me.region, own)]);
         all.map(|(region, attendance)| (region.to_string(), attendance)).collect()
+    }
+
+    /// Returns the tallies that have come with the attendance of a region, if the client wants that.
+    pub(crate) fn early_tallies(
+        &self,
+        question: &ReachQuestion,
+        region: &RegionId,
+        now: Now,
+    ) -> BTreeMap<String, Tally> {
+        let search = self.search_with_attendance(question, now.mono);
+        let census = search.and_then(|search| search.regions.get(region));
+        let tallies = census.into_iter().flat_map(|census| census.calls.tallies());
+        tallies.map(|(gateway, tally)| (gateway.to_string(), tally)).collect()
+    }
+
+    fn search_with_attendance(&self, question: &ReachQuestion, now: Duration) -> Option<&Search> {
+        let scope = question.attendance_scope()?;
+        self.searches
+            .get(&question.request, now)
+            .filter(|search| search.scope.as_ref() == Some(scope))
     }
 
     pub(super) fn on_attendance_call(&mut self, call: &CountMessage, scope: &Scope, now: Duration) {
@@ -122,13 +142,16 @@ impl Counting {
         message: &CountMessage,
         report: &AttendanceReport,
         view: FabricView<'_>,
-    ) -> Option<()> {
-        let search = self.searches.get_mut(&message.request)?;
-        let census = search.regions.get_mut(view.region_of(&message.from)?)?;
-        let part = census.calls.parts.get_mut(&message.from).filter(|part| part.is_called)?;
-        part.attendance = report.servers.clone().into();
-        part.tally = report.tally;
-        Some(())
+    ) {
+        if let Some(search) = self.searches.get_mut(&message.request)
+            && let Some(region) = view.region_of(&message.from)
+            && let Some(census) = search.regions.get_mut(region)
+            && let Some(part) = census.calls.parts.get_mut(&message.from)
+            && part.is_called
+        {
+            part.attendance = report.servers.clone().into();
+            part.tally = report.tally;
+        }
     }
 
     /// Returns the order for the next check of our broker, if one is due.

@@ -194,13 +194,14 @@ impl Census {
         Count::Taken(shares.collect())
     }
 
-    /// Returns the tallies of known nodes in the reports, even if these leave a gap in the count. Until
-    /// the first report, those that came with the attendance count.
+    /// Returns the tallies of known nodes in the reports, even if these leave a gap in the count.
     pub(super) fn tallies(&self) -> impl Iterator<Item = (&GatewayId, Tally)> {
-        let reports = self.reports.iter();
-        let counted =
-            reports.filter_map(|received| Some((&received.gateway, received.report.tally?)));
-        counted.chain(self.calls.tallies().filter(|_| self.reports.is_empty()))
+        self.reports.iter().filter_map(|received| Some((&received.gateway, received.report.tally?)))
+    }
+
+    /// Returns true if only a later report can show whether a node of the region has answered.
+    pub(super) fn may_show_reply(&self) -> bool {
+        !self.has_passed_reply && self.reports.is_empty() && self.calls.tallies().next().is_some()
     }
 
     /// Returns true if a node of the region has answered, which shows that it accepts the caller.
