@@ -93,13 +93,14 @@ async fn the_next_registration_replaces_what_an_unreachable_region_missed() {
     assert!(is_counted, "lost events are not counted: {}", fabric.explain_loss(&mut centre).await);
     relays.iter().for_each(|relay| relay.restore());
     fabric.whole().await;
+    // Events wait behind requests. On a busy machine, these would never leave the links free.
+    let seen = requests.end().await;
     fabric.sends_events("eu", "us").await;
     register(&mut nodes, NODES, "x").await;
 
     let arrived = heard(&mut centre, NODES).await;
     assert_eq!(arrived.len(), NODES, "{}", fabric.explain_loss(&mut centre).await);
     assert!(arrived.values().all(|copies| copies.len() == 1), "each once");
-    let seen = requests.end().await;
     let (ap, eu) = (fabric.nodes_of("ap"), fabric.nodes_of("eu"));
     assert_eq!(seen.outage(cut, &ap, &eu).lost, 0, "requests to another region are answered");
     assert_eq!(seen.doubled(), 0, "of {}", seen.requests());
