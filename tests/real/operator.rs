@@ -96,6 +96,9 @@ async fn archived(fabric: &Fabric, eu: &Gateway) {
 async fn asked(fabric: &Fabric, eu: &Gateway) {
     fabric.ping("eu").await;
     until(eu, &["requests", "--all-gateways"], 0, "ap 1, us 1").await;
+    // The manual's example has an age in seconds.
+    let is_old = async || (!at(eu, &["requests"]).await.out.contains("ms  ")).then_some(());
+    assert!(wait::until(PATIENCE, is_old).await.is_some());
     shown::in_state(eu, "asked").await;
 }
 
