@@ -14,5 +14,5 @@ pub(crate) use antiphon_reach::{
 };
 pub(crate) use inquiry::{about_last_request, about_obstacles, about_routes};
 pub(crate) use routes::RouteWatch;
-pub(crate) use rules::RuleWatch;
+pub(crate) use rules::{Guess, RuleWatch};
 pub(crate) use search::{Search, SearchEvent, Searched, search};

@@ -12,7 +12,7 @@ use crate::ddl::AgentDdl;
 use crate::discovery::Continue;
 use crate::error::one_line;
 use crate::job::{NodeResult, State};
-use crate::reach::{RouteWatch, RuleWatch};
+use crate::reach::{Guess, RouteWatch, RuleWatch};
 use crate::request::{Ask, new_request_id};
 use crate::results::{Results, RpcReply, Stats};
 use crate::text::clean;
@@ -57,7 +57,7 @@ pub(crate) enum Recipients {
     /// The client waits for all of them.
     Awaited,
     /// They were only named, so the client does not wait for those behind an export rule.
-    Named,
+    Named(Guess),
 }
 
 /// An event during a request.
@@ -143,8 +143,12 @@ async fn run(
     let exchange = client.open_for(id, &main, at_once).await?;
     let mut run = Run::new(exchange, call, ttl)?;
     // The nodes of several batches have been pinged before.
-    if recipients == Recipients::Named && call.nodes.is_some() && at_once == nodes {
-        run.rules = Some(RuleWatch::new(call.collective, &call.ddl.metadata.name, call.action));
+    if let Recipients::Named(guess) = recipients
+        && call.nodes.is_some()
+        && at_once == nodes
+    {
+        run.rules =
+            Some(RuleWatch::new(call.collective, &call.ddl.metadata.name, call.action, guess));
     }
     if let Err(error) = run.all(progress).await {
         // Nodes that have answered have also acted, so their replies must not be lost.

@@ -158,9 +158,10 @@ impl KnownNodes {
         all.map(|replies| replies.summary.nodes).sum()
     }
 
-    /// Forgets the tallies, and the names behind them.
+    /// Forgets all names, and the tallies of other regions.
     pub(crate) fn forget_lists(&mut self) {
-        self.regions.clear();
+        self.regions.retain(|_, region| region.is_local);
+        self.lists_mut().for_each(List::drop_fetch);
         self.names = 0;
     }
 

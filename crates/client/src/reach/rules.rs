@@ -28,11 +28,21 @@ const PING_WAIT: Duration = Duration::from_secs(1);
 /// The maximum number of regions to name.
 const NAMED: usize = 20;
 
+/// The time at which a rule is named for a node that answers nothing, and so may be anywhere.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Guess {
+    /// As soon as the node has ignored a ping. It may still answer the action.
+    Early,
+    /// Only if the node stays silent, because a command that succeeds must not make cron send mail.
+    AtTimeout,
+}
+
 /// The search for export rules during one request without batches.
 pub(crate) struct RuleWatch<'a> {
     collective: &'a Collective,
     agent: &'a str,
     action: &'a str,
+    guess: Guess,
     stage: Stage,
 }
 
@@ -62,8 +72,13 @@ struct Ping {
 }
 
 impl<'a> RuleWatch<'a> {
-    pub(crate) fn new(collective: &'a Collective, agent: &'a str, action: &'a str) -> Self {
-        Self { collective, agent, action, stage: Stage::Waiting(None) }
+    pub(crate) fn new(
+        collective: &'a Collective,
+        agent: &'a str,
+        action: &'a str,
+        guess: Guess,
+    ) -> Self {
+        Self { collective, agent, action, guess, stage: Stage::Waiting(None) }
     }
 
     /// Waits for the next reply like [`Exchange::next`]. Returns a rule as trouble, and times out early
@@ -137,8 +152,8 @@ impl<'a> RuleWatch<'a> {
         let answers = sent.ok().and_then(|(ping, _)| ping.into_subscription());
         client.last_sent = last_sent;
         // Silence points to the rule only if the ping gets to just the regions that the action gets to.
-        // Otherwise the node may yet answer the action, and a warning would make cron send mail.
         let shows_rule = answers.is_some() && unpinged == excluded;
+        let is_early = shows_rule && self.guess == Guess::Early;
         Some(Ping {
             answers,
             unnamed: excluded.clone(),
@@ -146,7 +161,7 @@ impl<'a> RuleWatch<'a> {
             unanswered: silent.clone(),
             behind_rule: BTreeSet::new(),
             give_up_at: until,
-            name_at: Some(if shows_rule { Instant::now() + PING_WAIT } else { until }),
+            name_at: Some(if is_early { Instant::now() + PING_WAIT } else { until }),
         })
     }
 

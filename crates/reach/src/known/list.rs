@@ -77,6 +77,10 @@ impl List {
         self.latest_before_fetch = answered.latest_here;
     }
 
+    pub(super) fn drop_fetch(&mut self) {
+        self.fetch = None;
+    }
+
     pub(super) fn drop_unfinished_fetch(&mut self) {
         self.fetch.take_if(|fetch| fetch.names().is_none());
     }

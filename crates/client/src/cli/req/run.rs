@@ -20,7 +20,7 @@ use crate::discovery::Wanted;
 use crate::job::{Access, Acting, Inputs, Job, Reason, State, Work};
 use crate::limit::Limit;
 use crate::outcome::Run;
-use crate::reach::Audience;
+use crate::reach::{Audience, Guess};
 use crate::render::{self, Context, Show, Style};
 use crate::results::{Results, Stats};
 use crate::rpc::{Call, Recipients, send_only};
@@ -233,8 +233,10 @@ impl ReqArgs {
         }
         let bar = !self.no_progress && !self.is_terse();
         let mut results = if is_service || !nodes.is_empty() {
+            // Other commands write to standard error in any case.
+            let guess = if self.is_terse() { Guess::AtTimeout } else { Guess::Early };
             let recipients =
-                if found.have_answered { Recipients::Awaited } else { Recipients::Named };
+                if found.have_answered { Recipients::Awaited } else { Recipients::Named(guess) };
             call_with_bar_on(recipients, session.client, &request, bar, session.console).await?
         } else {
             self.empty_results()
