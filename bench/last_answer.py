@@ -8,6 +8,7 @@ import contextlib
 import json
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -25,6 +26,7 @@ ROUTES, RELAYS = 22_000, 26_000
 PORTS_PER_FABRIC = 100
 # The seconds in which a fabric must have started, and its lists must have followed a change.
 SETTLING = 180
+DELAY = Path(__file__).resolve().with_name("delay.py")
 CHORIA_USER = "bob.mcollective"
 PONG = compact({"action": "ping", "statuscode": 0, "statusmsg": "OK", "data": {"pong": 0}})
 
@@ -51,7 +53,7 @@ SETUPS = [
     Setup("two regions of 200 nodes, 80 ms apart; one has three servers", (1, 3), (200, 200), round_trip=0.08),
     Setup("three regions, a filter", options="-F kernel=Linux"),
     Setup("three regions, one node silent", fault="silent"),
-    Setup("50,000 nodes on one server", (1, 1), (0, 50_000), shared=500, options="--discovery-timeout 5"),
+    Setup("50,000 nodes on one server", (1, 1), (0, 50_000), shared=500, options="--discovery-timeout 5 --timeout 60"),
 ]
 
 
@@ -84,25 +86,6 @@ class Nodes:
             nats.publish(str(outer["headers"]["reply-to"]), start + end)
 
 
-async def carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, delay: float) -> None:
-    """Copies one direction of a connection, with a delay."""
-    loop = asyncio.get_running_loop()
-    with contextlib.suppress(ConnectionError):
-        while data := await reader.read(1 << 16):
-            loop.call_later(delay, writer.write, data)
-    loop.call_later(delay, writer.close)
-
-
-async def relay(port: int, target: int, delay: float) -> None:
-    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        far_reader, far_writer = await connect(target)
-        with contextlib.suppress(asyncio.CancelledError):
-            await asyncio.gather(carry(reader, far_writer, delay), carry(far_reader, writer, delay))
-
-    with contextlib.closing(await asyncio.start_server(serve, "127.0.0.1", port)):
-        await asyncio.Event().wait()
-
-
 class Fabric(Fleet):
     """The processes of one setup. `first` is added to all ports."""
 
@@ -110,6 +93,7 @@ class Fabric(Fleet):
         super().__init__(programs, folder, Layout(len(setup.servers)))
         self.setup, self.first = setup, first
         self.nodes: list[Nodes] = []
+        self.relays: list[subprocess.Popen[bytes]] = []
 
     def start_all(self) -> None:
         self.openssl("req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=CA -keyout ca-key.pem -out ca.pem")
@@ -146,7 +130,8 @@ allow_non_tls: true
         self.brokers.append(self.spawn(f"{name}-broker", self.programs.nats_server, "--config", f"{name}.conf"))
         dialled = RELAYS if self.setup.round_trip else LINKS
         if self.setup.round_trip:
-            self.tasks.append(asyncio.create_task(relay(RELAYS + index, LINKS + index, self.setup.round_trip / 2)))
+            arguments = map(str, (RELAYS + index, LINKS + index, self.setup.round_trip / 2))
+            self.relays.append(self.spawn(f"{name}-relay", sys.executable, DELAY, *arguments))
         self.certify(region, name, f"{name}.pem")
         (self.folder / f"{name}.toml").write_text(f"""fabric = "acme"
 region = "{region}"
@@ -177,6 +162,12 @@ tls = {{ certificate = "{name}.pem", key = "key.pem", ca = "ca.pem" }}
         if self.setup.fault == "off":
             self.tasks.pop().cancel()
             await until(user, lambda ended: "(not connected)" in ended.output)
+
+    def stop(self) -> None:
+        super().stop()
+        for relay in self.relays:
+            relay.kill()
+            relay.wait()
 
     def answering(self) -> int:
         return sum(self.setup.nodes) - bool(self.setup.fault)
