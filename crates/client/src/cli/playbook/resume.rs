@@ -72,7 +72,7 @@ impl ResumeArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Exit, PlaybookError> {
-        self.take_over(TakeoverPurpose::GoOn, console, environment).await
+        Box::pin(self.take_over(TakeoverPurpose::GoOn, console, environment)).await
     }
 
     async fn take_over(
@@ -154,7 +154,7 @@ impl UndoArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Exit, PlaybookError> {
-        self.resume.take_over(TakeoverPurpose::Undo, console, environment).await
+        Box::pin(self.resume.take_over(TakeoverPurpose::Undo, console, environment)).await
     }
 }
 
