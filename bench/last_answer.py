@@ -104,7 +104,7 @@ class Fabric(Fleet):
             " -addext basicConstraints=critical,CA:FALSE -addext subjectAltName=IP:127.0.0.1"
         )
         index = self.first
-        places = []
+        places: list[int] = []
         for region, servers, nodes in zip(self.regions, self.setup.servers, self.setup.nodes, strict=True):
             cluster = range(index, index + servers)
             index += servers
@@ -238,7 +238,7 @@ async def measure_row(setup: Setup, programs: list[Programs], choria: Path | Non
             if choria and not setup.options:
                 of_choria.append(await seconds_of(ask_with_choria(choria, fabrics[0][0]), fabrics[0][0]))
     ours, previous = (statistics.median(seconds) for seconds in times)
-    theirs = f"{statistics.median(of_choria):.2f}" if of_choria else "–"
+    theirs = f"{statistics.median(of_choria):.2f}" if of_choria else "-"
     return f"| {setup.title} | {ours:.3f} | {previous:.3f} | {ours / previous:.2f} | {theirs} |"
 
 
