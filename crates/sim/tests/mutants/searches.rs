@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use antiphon_core::{Action, Config, Event, Gateway, NodeSummary, Now, Snapshot};
-use antiphon_sim::{Machine, Make, Scenario, gateway, run, swarm};
+use antiphon_core::{Action, Config, Event, Gateway, Now, Snapshot};
+use antiphon_sim::{Machine, Make, Plan, Scenario, gateway, run, swarm};
 use antiphon_wire::reach::{ConfirmedServers, Count, Nodes, Scope, Tally};
 
 /// The number of seeds within which each defect must be detected.
@@ -19,7 +19,7 @@ enum Defect {
     IgnoresAgents,
     /// A list with absent nodes passes for an empty one.
     ForgetsAbsentNodes,
-    /// The list alone confirms the servers, although it lags.
+    /// Subscribers that differ from the list are ignored, although the list lags.
     TrustsTheList,
     /// No server is ever confirmed.
     NeverEndsEarly,
@@ -29,7 +29,8 @@ enum Defect {
 struct Mutant {
     defect: Defect,
     machine: Gateway,
-    list: Option<NodeSummary>,
+    /// The servers as the list had them at the last check that confirmed them, for each scope.
+    listed: Vec<(Scope, ConfirmedServers)>,
     /// The scope of the latest check of attendance.
     checked: Option<Scope>,
 }
@@ -42,26 +43,21 @@ impl Mutant {
         Box::new(Self {
             defect,
             machine: Gateway::new(config, seed, now),
-            list: None,
+            listed: Vec::new(),
             checked: None,
         })
-    }
-
-    /// Returns the nodes in the list as those of one server. Only without absent ones is that their checksum.
-    fn listed(&self, scope: &Scope) -> Option<ConfirmedServers> {
-        let tally = self.list.as_ref()?.tally(scope).filter(|tally| tally.absent == 0)?;
-        let nodes = [("all".to_owned(), tally.known)].into();
-        Some(ConfirmedServers { nodes, ..ConfirmedServers::default() })
     }
 }
 
 impl Machine for Mutant {
     fn handle(&mut self, mut event: Event, now: Now) -> Vec<Action> {
         match (self.defect, &mut event) {
-            (_, Event::NodesListed(list)) => self.list.clone_from(list),
             (Defect::NeverEndsEarly, Event::AttendanceChecked { servers, .. }) => *servers = None,
             (Defect::TrustsTheList, Event::AttendanceChecked { servers, .. }) => {
-                *servers = self.checked.as_ref().and_then(|scope| self.listed(scope));
+                let scope = self.checked.clone().unwrap();
+                self.listed.extend(servers.take().map(|confirmed| (scope.clone(), confirmed)));
+                *servers =
+                    self.listed.iter().rfind(|(of, _)| *of == scope).map(|(_, last)| last.clone());
             }
             _ => {}
         }
@@ -106,20 +102,20 @@ impl Machine for Mutant {
     }
 }
 
-/// Returns the first wrong verdict in the world of a seed.
-fn wrong_verdict(seed: u64, make: Make) -> Option<String> {
+/// Returns the wrong verdicts in the world of a seed.
+fn wrong_verdicts(seed: u64, make: Make) -> Vec<String> {
     let scenario = swarm::scenario_with_searches(seed, &swarm::Shape::default());
     let violations = run(&scenario.plan("searches", "").unwrap(), seed, make).violations;
-    let wrong = violations.into_iter().find(|violation| violation.invariant == "verdict");
-    wrong.map(|violation| violation.what)
+    let wrong = violations.into_iter().filter(|violation| violation.invariant == "verdict");
+    wrong.map(|violation| violation.what).collect()
 }
 
 #[track_caller]
 fn assert_is_caught(symptom: &str, make: Make) {
-    let mut found = (1..=SEEDS).filter_map(|seed| Some((seed, wrong_verdict(seed, make)?)));
-    let (seed, what) = found.find(|(_, what)| what.contains(symptom)).expect(symptom);
+    let shown = |seed| wrong_verdicts(seed, make).into_iter().find(|what| what.contains(symptom));
+    let (seed, what) = (1..=SEEDS).find_map(|seed| Some((seed, shown(seed)?))).expect(symptom);
     println!("seed {seed}: {what}");
-    assert_eq!(wrong_verdict(seed, gateway), None, "seed {seed} without the defect");
+    assert_eq!(wrong_verdicts(seed, gateway), [""; 0], "seed {seed} without the defect");
 }
 
 #[test]
@@ -159,12 +155,27 @@ fn early_end_that_trusts_the_list_is_caught() {
 
 #[test]
 fn search_that_never_ends_early_is_caught() {
-    let text = include_str!("../../../../simulations/searches-end-early.toml");
-    let plan = Scenario::parse("calm", text).unwrap().plan("calm", text).unwrap();
+    let plan = early_ends();
 
     let outcome =
         run(&plan, 1, |config, seed, now| Mutant::make(Defect::NeverEndsEarly, config, seed, now));
 
     assert!(outcome.violations.iter().any(|violation| violation.what.contains("ends only after")));
     assert_eq!(run(&plan, 1, gateway).violations, []);
+}
+
+#[test]
+fn scenario_of_early_ends_catches_trust_in_the_list() {
+    let outcome = run(&early_ends(), 1, |config, seed, now| {
+        Mutant::make(Defect::TrustsTheList, config, seed, now)
+    });
+
+    assert!(
+        outcome.violations.iter().any(|violation| violation.what.contains("ends early without"))
+    );
+}
+
+fn early_ends() -> Plan {
+    let text = include_str!("../../../../simulations/searches-end-early.toml");
+    Scenario::parse("early ends", text).unwrap().plan("early ends", text).unwrap()
 }
