@@ -87,7 +87,8 @@ impl Monitors {
         if varz.leafnodes > 0 || !varz.gateway.name.is_empty() {
             return Err(format!("{url} has leaf connections or NATS gateways"));
         }
-        // The server selects the account. An entry shows that of its client, which may only import the subject.
+        // The server filters by account. Filtering its entries here would drop clients of other accounts that
+        // import the subject.
         let account = self.own.on(&varz).map(|account| format!("&acc={}", escaped(&account)));
         let query =
             format!("/subsz?subs=1&limit={SUBSCRIPTIONS_MAX}{}", account.unwrap_or_default());

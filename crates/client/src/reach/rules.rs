@@ -1,4 +1,4 @@
-//! Tells an export rule from silence, while a request waits for nodes that were only named.
+//! Finds out whether an export rule is the reason why named nodes do not answer a request.
 //!
 //! A name does not show the region of its node. So if nodes stay silent, and a rule of the client's region
 //! keeps the action from some region, they get a ping. Its answers show where they are. The request has
@@ -23,7 +23,7 @@ const ASK_AFTER: Duration = Duration::from_millis(250);
 const ASK_TIMEOUT: Duration = Duration::from_millis(250);
 /// The time after an answer from behind a rule in which a node of the same name may answer from elsewhere.
 const NAMESAKE_WAIT: Duration = Duration::from_millis(250);
-/// The time after the ping from which a node that ignores it may be where the ping cannot get.
+/// The time that nodes have to answer the ping, before a warning names the rule as a possible cause.
 const PING_WAIT: Duration = Duration::from_secs(1);
 /// The maximum number of regions to name.
 const NAMED: usize = 20;
@@ -54,7 +54,7 @@ enum Stage {
     Over,
 }
 
-/// The ping to the silent nodes. The sets of nodes have only those.
+/// The ping to the silent nodes. Their number limits the sets of nodes.
 struct Ping {
     /// The subscription for its answers; `None` if it could not be signed.
     answers: Option<SubscriptionId>,

@@ -233,7 +233,7 @@ impl ReqArgs {
         }
         let bar = !self.no_progress && !self.is_terse();
         let mut results = if is_service || !nodes.is_empty() {
-            // Other commands write to standard error in any case.
+            // Unless its output is terse, the command has already written to standard error.
             let guess = if self.is_terse() { Guess::AtTimeout } else { Guess::Early };
             let recipients =
                 if found.have_answered { Recipients::Awaited } else { Recipients::Named(guess) };
