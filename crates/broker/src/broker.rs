@@ -56,6 +56,7 @@ pub fn connect(config: BrokerConfig, shutdown: CancellationToken) -> Result<Brok
     }
     let state = AdapterState::new(servers, stats.clone());
     let (place_sender, place) = watch::channel(None);
+    let port = PortEnd::new(command_receiver, event_sender.clone(), state, shutdown);
     let readers = Readers::new(Adapter {
         config: config.clone(),
         budget: budget.clone(),
@@ -63,8 +64,8 @@ pub fn connect(config: BrokerConfig, shutdown: CancellationToken) -> Result<Brok
         commands: commands.downgrade(),
         events: event_sender.downgrade(),
         place,
+        hold: port.hold.clone(),
     });
-    let port = PortEnd::new(command_receiver, event_sender, state, shutdown);
     let task = tokio::spawn(Driver::new(config, port, budget.clone(), place_sender).run());
     Ok(Broker { commands, events, budget, readers, stats, task })
 }

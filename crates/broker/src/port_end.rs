@@ -6,6 +6,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     batches::BatchReceiver,
     port::{BrokerCommand, BrokerEvent, SubscriptionId},
+    readers::Hold,
     state::{AdapterState, Offline},
 };
 
@@ -19,6 +20,7 @@ pub(crate) struct PortEnd {
     pub(crate) commands: CommandReceiver,
     pub(crate) state: AdapterState,
     pub(crate) events: EventSender,
+    pub(crate) hold: Hold,
 }
 
 /// The command channel. A command that cannot be carried out yet is put back, and is the next one
@@ -101,7 +103,8 @@ impl PortEnd {
         shutdown: CancellationToken,
     ) -> Self {
         let commands = CommandReceiver { commands: commands.into(), waiting: None };
-        Self { commands, state, events: EventSender { events, messages: None, shutdown } }
+        let events = EventSender { events, messages: None, shutdown };
+        Self { commands, state, events, hold: Hold::default() }
     }
 
     /// Sends messages to another channel than the other events.

@@ -6,6 +6,7 @@
 //! The main connection stays in each group, so readers may come and go without a gap. Their messages
 //! arrive among its events, and count against its budget. Readers never publish.
 
+mod hold;
 mod pool;
 mod reader;
 
@@ -13,8 +14,11 @@ use std::collections::BTreeMap;
 
 use tokio::sync::mpsc;
 
-pub(crate) use self::pool::{Adapter, Place};
 use self::pool::{Order, Pool};
+pub(crate) use self::{
+    hold::Hold,
+    pool::{Adapter, Place},
+};
 use crate::port::{BarrierId, BrokerCommand, SubscriptionId};
 
 /// Limit on the orders that wait. Callers have one barrier open, and few shared subscriptions.
@@ -29,6 +33,7 @@ pub struct Readers {
     orders: Option<mpsc::Sender<Order>>,
     /// The commands that make the shared subscriptions.
     shared: BTreeMap<SubscriptionId, BrokerCommand>,
+    hold: Hold,
 }
 
 /// The subjects that show whether a server still holds a reader's connection: a request to them then
@@ -43,7 +48,8 @@ pub struct Presence {
 
 impl Readers {
     pub(crate) fn new(adapter: Adapter) -> Self {
-        Self { adapter: Some(Box::new(adapter)), ..Self::default() }
+        let hold = adapter.hold.clone();
+        Self { adapter: Some(Box::new(adapter)), hold, ..Self::default() }
     }
 
     /// Opens the readers in the background, and keeps them open. If the server or the account is full,
@@ -55,6 +61,15 @@ impl Readers {
             self.orders = Some(orders);
         }
         self.order(Order::Open(presence));
+    }
+
+    /// Lets publications wait until the readers that are logging in have subscribed or failed, but at
+    /// most for a second. Commands keep their order.
+    pub fn hold_publications(&self) {
+        self.hold.begin();
+        if !self.order(Order::EndHold) {
+            self.hold.end();
+        }
     }
 
     /// Closes the readers without loss.

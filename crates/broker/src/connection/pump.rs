@@ -53,6 +53,8 @@ pub(crate) struct Pump {
     ticks: Interval,
     /// The time before which publications wait.
     publish_at: Option<Instant>,
+    /// True while publications wait for readers.
+    is_held: bool,
     close_at: Option<Instant>,
 }
 
@@ -76,6 +78,7 @@ enum Step {
     Tick,
     Handover(HandoverEvent),
     PublishAllowed,
+    HoldEnded,
     CloseTimeout,
 }
 
@@ -120,6 +123,7 @@ impl Pump {
             backlog: Backlog::new(),
             ticks,
             publish_at: left.map(|left| left.at + PROPAGATION),
+            is_held: false,
             close_at: None,
         }
     }
@@ -212,6 +216,7 @@ impl Pump {
             _ = self.ticks.tick() => Step::Tick,
             event = self.handover.next_event(), if replaces => Step::Handover(event),
             () = at(publish_at) => Step::PublishAllowed,
+            () = port.hold.ended(), if self.is_held => Step::HoldEnded,
             () = at(close_at) => Step::CloseTimeout,
         })
     }
@@ -251,6 +256,7 @@ impl Pump {
             }
             Step::Handover(event) => self.on_handover(event, port),
             Step::PublishAllowed => self.publish_at = None,
+            Step::HoldEnded => self.is_held = false,
             Step::CloseTimeout => return Err(Ended::Closed),
             Step::Room => {}
         }
@@ -268,7 +274,9 @@ impl Pump {
     /// its messages are not read yet.
     fn must_wait(&self, command: &BrokerCommand) -> bool {
         match command {
-            BrokerCommand::Publish(_) | BrokerCommand::Request { .. } => self.publish_at.is_some(),
+            BrokerCommand::Publish(_) | BrokerCommand::Request { .. } => {
+                self.publish_at.is_some() || self.is_held
+            }
             BrokerCommand::Barrier { .. } => false,
             BrokerCommand::Subscribe { .. }
             | BrokerCommand::Unsubscribe { .. }
@@ -355,6 +363,7 @@ impl Pump {
     fn execute_commands(&mut self, first: BrokerCommand, port: &mut PortEnd) -> Result<(), Ended> {
         let mut next = Some(first);
         while let Some(command) = next {
+            self.is_held = port.hold.is_on();
             if self.must_wait(&command) {
                 port.commands.put_back(command);
                 break;

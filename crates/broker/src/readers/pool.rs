@@ -15,7 +15,7 @@ use tokio::{
 };
 
 use super::{
-    Presence,
+    Hold, Presence,
     reader::{Reader, Report},
 };
 use crate::{
@@ -56,6 +56,7 @@ pub(crate) struct Adapter {
     pub(crate) events: mpsc::WeakSender<BrokerEvent>,
     /// `None` while the main connection is down.
     pub(crate) place: watch::Receiver<Option<Place>>,
+    pub(crate) hold: Hold,
 }
 
 /// A call of [`super::Readers`].
@@ -66,6 +67,8 @@ pub(super) enum Order {
     Share(SubscriptionId, BrokerCommand),
     Unsubscribe(SubscriptionId),
     Barrier(BarrierId),
+    /// Ends the [`Hold`] when all readers have subscribed.
+    EndHold,
 }
 
 /// The readers of one adapter.
@@ -88,8 +91,10 @@ pub(super) struct Pool {
     /// `None` for a caller that does not follow the server's limits, because it ends soon.
     probe_interval: Option<Duration>,
     /// The commands for the main connection, each with the barrier that the readers must pass first.
-    held: VecDeque<(BarrierId, BrokerCommand)>,
+    deferred: VecDeque<(BarrierId, BrokerCommand)>,
     last_barrier: u64,
+    /// The barrier that ends the [`Hold`]. Readers that are still logging in must pass it too.
+    hold_barrier: Option<BarrierId>,
 }
 
 impl Pool {
@@ -112,8 +117,9 @@ impl Pool {
             probe: JoinSet::new(),
             probe_at: None,
             probe_interval: limits_interval.map(|interval| interval / PROBES_PER_INTERVAL),
-            held: VecDeque::new(),
+            deferred: VecDeque::new(),
             last_barrier: 0,
+            hold_barrier: None,
         }
     }
 
@@ -142,6 +148,7 @@ impl Pool {
             self.adapter.stats.set_readers(self.staying().count());
             self.release_confirmed().await;
             self.dial_missing();
+            self.end_hold_if_subscribed();
         }
     }
 
@@ -168,9 +175,10 @@ impl Pool {
             Order::Unsubscribe(id) => {
                 self.shared.remove(&id);
                 self.staying().for_each(|reader| reader.send(BrokerCommand::Unsubscribe { id }));
-                self.hold(BrokerCommand::Unsubscribe { id });
+                self.defer(BrokerCommand::Unsubscribe { id });
             }
-            Order::Barrier(id) => self.hold(BrokerCommand::ReadBarrier { id }),
+            Order::Barrier(id) => self.defer(BrokerCommand::ReadBarrier { id }),
+            Order::EndHold => self.hold_barrier = Some(self.ask_all()),
         }
     }
 
@@ -185,7 +193,8 @@ impl Pool {
         };
         self.last_number += 1;
         let number = self.last_number;
-        let Some(reader) = Reader::start(number, dialled, &self.adapter, reporter.clone()) else {
+        let started = Reader::start(number, dialled, &self.adapter, reporter.clone());
+        let Some(mut reader) = started else {
             self.is_open = false;
             return;
         };
@@ -193,6 +202,9 @@ impl Pool {
             reader.show_presence(presence, number);
         }
         self.shared.values().for_each(|command| reader.send(command.clone()));
+        if let Some(barrier) = self.hold_barrier {
+            reader.ask(barrier);
+        }
         self.readers.insert(number, reader);
         self.backoff = REPLACE_AFTER;
         let is_complete = self.staying().count() == READERS;
@@ -256,16 +268,32 @@ impl Pool {
         }
     }
 
-    fn hold(&mut self, command: BrokerCommand) {
+    fn defer(&mut self, command: BrokerCommand) {
+        let barrier = self.ask_all();
+        self.deferred.push_back((barrier, command));
+    }
+
+    fn ask_all(&mut self) -> BarrierId {
         let barrier = self.next_barrier();
         self.readers.values_mut().for_each(|reader| reader.ask(barrier));
-        self.held.push_back((barrier, command));
+        barrier
+    }
+
+    fn have_passed(&self, barrier: BarrierId) -> bool {
+        !self.readers.values().any(|reader| reader.awaits(barrier))
+    }
+
+    fn end_hold_if_subscribed(&mut self) {
+        if self.dials.is_empty() && self.hold_barrier.is_some_and(|it| self.have_passed(it)) {
+            self.hold_barrier = None;
+            self.adapter.hold.end();
+        }
     }
 
     async fn release_confirmed(&mut self) {
-        while let Some((barrier, _)) = self.held.front()
-            && !self.readers.values().any(|reader| reader.awaits(*barrier))
-            && let Some((_, command)) = self.held.pop_front()
+        while let Some((barrier, _)) = self.deferred.front()
+            && self.have_passed(*barrier)
+            && let Some((_, command)) = self.deferred.pop_front()
             && let Some(commands) = self.adapter.commands.upgrade()
         {
             commands.send(command).await.ok();
