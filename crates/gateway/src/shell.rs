@@ -365,6 +365,7 @@ impl Shell {
             }
             Action::Unsubscribe { subscription } => return self.broker.unsubscribe(subscription),
             Action::Publish { subject, mark, payload } => {
+                self.open_readers_first();
                 return self.broker.publish(subject, &mark, payload);
             }
             Action::Barrier { barrier, covers_readers } => {

@@ -230,6 +230,12 @@ impl Records {
         }
     }
 
+    /// Returns the number of messages of a request that were published here.
+    pub(crate) fn published(&self, request: &str) -> u64 {
+        let record = self.by_request.get(request).and_then(|id| self.records.get(id));
+        record.map_or(0, |record| record.published.iter().map(|(_, it)| it.published).sum())
+    }
+
     /// Forgets old records.
     pub(crate) fn expire(&mut self, now: Duration) {
         while let Some((id, record)) = self.records.first_key_value()

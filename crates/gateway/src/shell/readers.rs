@@ -17,24 +17,27 @@ const LOST_MAX: usize = 64;
 #[derive(Debug, Default)]
 pub(super) struct ReaderState {
     is_open: bool,
-    /// True once readers were opened. The region then counts as large for good, because a gateway
+    /// True once the region had many nodes. It then counts as large for good, because a gateway
     /// without monitors forgets the nodes between two jobs.
+    is_large: bool,
     pub(super) were_opened: bool,
     /// The numbers of the lost readers that the broker may still hold.
     pub(super) lost: VecDeque<u64>,
 }
 
 impl Shell {
-    /// Keeps the readers open while the gateway takes the answers of a large region.
+    /// Keeps the readers open while the gateway takes the answers of a region that is large, or may be.
     pub(super) fn follow_readers(&mut self) {
         let state = &mut self.state.readers;
         if !state.lost.is_empty() && !self.core.seeks_own_connection() {
             state.lost.clear();
         }
+        state.is_large = state.is_large || self.core.has_many_nodes();
         // Pings could not tell our readers from those of an earlier process.
+        let may_open = state.were_opened || !self.core.seeks_own_connection();
         let is_wanted = self.broker.readers.is_sharing()
-            && (state.were_opened
-                || (self.core.has_many_nodes() && !self.core.seeks_own_connection()));
+            && may_open
+            && (state.is_large || self.core.may_get_many_answers());
         if is_wanted == state.is_open {
             return;
         }
@@ -45,6 +48,17 @@ impl Shell {
             self.broker.readers.open(presence);
         } else {
             self.broker.readers.close();
+        }
+    }
+
+    /// Opens the readers ahead of a publication that may show only by its answers that the region is large.
+    pub(super) fn open_readers_first(&mut self) {
+        if self.state.readers.is_open || !self.core.may_get_many_answers() {
+            return;
+        }
+        self.follow_readers();
+        if self.state.readers.is_open {
+            self.broker.readers.hold_publications();
         }
     }
 

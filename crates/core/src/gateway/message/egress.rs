@@ -97,6 +97,7 @@ impl Gateway {
         let subjects = subjects(request).into_iter();
         let units = subjects.map(|subject| Ok((subject?, edited.clone()))).collect();
         self.publish(end, &mark, units);
+        self.note_audience(request);
     }
 
     /// Publishes the replies of a frame.

@@ -1,6 +1,7 @@
 //! Hints about our own region: which nodes, agents and services it has. They are read from the
 //! brokers, completed by what passing messages show, and advertised to other regions.
 
+mod audience;
 mod duplicates;
 pub(crate) mod lookups;
 mod views;
@@ -9,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use antiphon_wire::{Agent, Collective, Identity};
 
-use self::lookups::Lookups;
+use self::{audience::Audience, lookups::Lookups};
 use crate::{
     Action, AdvertContent, CollectiveHints, Config, GatewayId, GatewayState, Hints, IdentityHash,
     InterestRead, Now,
@@ -42,6 +43,7 @@ const READING_MAX: Duration = Duration::from_secs(300);
 pub(crate) struct Hinting {
     local: Local,
     lookups: Lookups,
+    pub(crate) audience: Audience,
     /// Identities that other regions have too.
     duplicates: DuplicateFinder,
     settling: Settling,
@@ -74,6 +76,7 @@ impl Hinting {
         Self {
             local: Local::new(&config.export, &hints.identities, hints.poll),
             lookups: Lookups::default(),
+            audience: Audience::default(),
             duplicates: DuplicateFinder::default(),
             settling: Settling::new(hints.poll),
             reading: None,

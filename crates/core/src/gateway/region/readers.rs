@@ -1,6 +1,6 @@
 //! The facts that a driver needs to read replies over several broker connections, its *readers*.
 
-use crate::Gateway;
+use crate::{Gateway, RequestBody};
 
 impl Gateway {
     /// Returns true if the replies of our region may be too much for one connection. The hints of
@@ -8,6 +8,13 @@ impl Gateway {
     #[must_use]
     pub fn has_many_nodes(&self) -> bool {
         self.hints.has_many_nodes(self.view())
+    }
+
+    /// Returns true while a request may be answered by many nodes that this gateway does not know yet.
+    /// It does already when the driver gets the action that publishes this request.
+    #[must_use]
+    pub fn may_get_many_answers(&self) -> bool {
+        self.hints.audience.may_be_many(self.now.mono)
     }
 
     /// Returns true if our nodes answer requests of other regions on this subject.
@@ -20,6 +27,14 @@ impl Gateway {
     #[must_use]
     pub fn seeks_own_connection(&self) -> bool {
         self.siblings.watches_connection_of(&self.me.gateway)
+    }
+
+    /// Notes a request that was published. Monitors show the size of a region without one.
+    pub(crate) fn note_audience(&mut self, request: &RequestBody) {
+        if !self.config.hints.monitors {
+            let messages = self.ledger.account().records().published(request.request.as_str());
+            self.hints.audience.on_published(&request.target, messages, self.now.mono);
+        }
     }
 
     pub(crate) fn on_reader_lost(&mut self) {

@@ -17,7 +17,7 @@ use crate::{
 const GATHER: Duration = Duration::from_millis(2);
 /// The number of nodes whose replies, at a broker's usual limit of 1 MB, fill half of the 64 MB that it
 /// holds for one connection.
-const MANY_NODES: u64 = 32;
+pub(super) const MANY_NODES: u64 = 32;
 /// Time that a sibling has to answer.
 const ANSWER_TIME: Duration = Duration::from_secs(2);
 /// Limit on the look-ups without an answer.
