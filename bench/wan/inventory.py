@@ -8,9 +8,9 @@ from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from lines.choria import BROADCAST, Call, Client, Request, answered, compact, transport_start
+from lines.choria import Call, Client, Request, compact, transport_start
 from lines.relay import Line
-from lines.site import Failure, Site
+from lines.site import Site
 from lines.systems import BROKER, HOME, System
 
 from . import probes
@@ -35,8 +35,6 @@ PINGS = 40
 PING_INTERVAL = 0.2
 # The seconds without an answer after which no more are expected, if a new ping gets through.
 QUIET = 2
-# The seconds for which Choria's client listens to its discovery.
-DISCOVERY_TIMEOUT = 2
 
 RESULTS = [
     Result("answers that arrived"),
@@ -64,15 +62,12 @@ class Inventory:
     # The seconds over which the nodes spread their answers.
     spread: float
     megabits: int
-    # False if no discovery precedes the request. Gateways have no monitors here, and then know of a single node.
-    is_discovered: bool = True
 
     def row(self, folder: Path) -> Row:
         """Returns the row. Its script needs the answers that `prepare` writes into the folder."""
         load = f"{self.nodes:,} nodes send {self.fact_bytes // 1000} kB of facts each within {self.spread} s"
         script = functools.partial(self.measure, folder / self.name)
-        without = "" if self.is_discovered else ", without a discovery"
-        return Row(self.name, script, f"{load}, at {self.megabits:,} Mbit/s{without}", RESULTS, alone=True)
+        return Row(self.name, script, f"{load}, at {self.megabits:,} Mbit/s", RESULTS, alone=True)
 
     def prepare(self, folder: Path) -> None:
         sizes = []
@@ -98,8 +93,6 @@ class Inventory:
         site.tune_for_speed()
         site.set_line(Line(bandwidth=self.megabits * 1e6))
         other_user = await site.start()
-        if self.is_discovered:
-            await self.discover(other_user)
         nodes = connect_nodes(site, answers)
         counter = Counter([connect(site, HOME) for _ in range(RECEIVERS)], CALL)
         # The subscriptions cross the line ahead of this ping.
@@ -128,12 +121,6 @@ class Inventory:
             probes.cpu_time(site, "broker"),
             nodes.took,
         ]
-
-    async def discover(self, client: Client) -> None:
-        discovery = client.ask(BROADCAST, nodes=self.nodes)
-        await asyncio.sleep(DISCOVERY_TIMEOUT)
-        if not await answered([discovery], TIMEOUT):
-            raise Failure(f"only {len(discovery.answers)} of {self.nodes} nodes answered the discovery")
 
     async def wait_for_end(self, counter: Counter, other_user: Client, pings: list[Request]) -> None:
         """Returns when everything has arrived, when nothing more can arrive, or when the client gives up."""
@@ -174,5 +161,4 @@ INVENTORIES = [
     Inventory("inventory-20", nodes=5000, fact_bytes=50_000, spread=5, megabits=20),
     Inventory("inventory-100", nodes=10_000, fact_bytes=20_000, spread=2, megabits=100),
     Inventory("inventory-1000", nodes=2000, fact_bytes=200_000, spread=2, megabits=1000),
-    Inventory("inventory-unknown", nodes=2000, fact_bytes=200_000, spread=2, megabits=1000, is_discovered=False),
 ]
