@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use antiphon_lab::wait;
-use antiphon_tests::{Caller, Fabric, Peer, pong};
+use antiphon_tests::{Caller, Fabric, Peer, echo, pong};
+use antiphon_wire::Transport;
 use tokio::time::Instant;
 
 /// Sends one request, to which the other region sends `count` answers at once.
@@ -44,6 +45,49 @@ async fn a_burst_of_replies_arrives_whole() {
     burst(&fabric, 1, 2_000).await;
     burst(&fabric, 2, 20_000).await;
     fabric.conserved().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn first_burst_of_unknown_nodes_may_exceed_one_connection() {
+    const NODES: usize = 300;
+    let fabric = Fabric::up(|options| {
+        options.regions = 2;
+        options.gateways = 1;
+        options.nodes = 0;
+        options.gateway_settings = toml::toml! { broker.monitors = [] };
+        options.broker_extra = |region| {
+            let pending = if region == "us" { "max_pending: 8MB\n" } else { "" };
+            format!("{pending}ping_interval: \"2m\"\n")
+        };
+    })
+    .await;
+    let mut node = Peer::connect(&fabric.lab, "us").await;
+    node.subscribe("mcollective.node.>").await;
+    let mut client = Peer::connect(&fabric.lab, "eu").await;
+    let (request, reply_to) = Caller::new(&fabric.lab).ping(1);
+    client.subscribe(&reply_to).await;
+    let names: Vec<_> = (0..NODES).map(|number| format!("n{number}.example.net")).collect();
+
+    for name in &names {
+        client.publish(&format!("mcollective.node.{name}"), request.clone()).await;
+    }
+    let mut answers = Vec::new();
+    for name in &names {
+        let deadline = Instant::now() + Duration::from_secs(30);
+        let request = node.message(deadline).await.expect("the request crosses").payload;
+        answers.push(echo(name, &Transport::decode(request).unwrap(), &[b'x'; 50_000]));
+    }
+    // As on a slow machine, the answers arrive faster than the gateway reads.
+    let gateway = fabric.lab.gateway("us-1").unwrap().process();
+    gateway.pause();
+    for (subject, answer) in answers {
+        node.publish(&subject, answer).await;
+    }
+    node.barrier().await;
+    gateway.resume();
+
+    let answers = client.answers(NODES, Duration::from_secs(60)).await;
+    assert_eq!(answers.len(), NODES, "{}", fabric.explain_loss(&mut client).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

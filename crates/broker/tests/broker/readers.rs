@@ -147,6 +147,39 @@ async fn readers_come_and_go_without_loss() {
 }
 
 #[tokio::test]
+async fn held_publication_follows_the_subscriptions_of_all_readers() {
+    let server = NatsServer::start("").await;
+    let relay = relay::delayed(server.port(), Duration::from_millis(20)).await;
+    let mut node = Client::connect(config(&[server.url()])).await;
+    node.subscribe("request", None).await;
+    node.barrier().await;
+    let (mut client, _) = member(config(&[relay::url(&relay)])).await;
+
+    client.broker.readers.open(None);
+    client.broker.readers.hold_publications();
+    client.publish("request", "inventory").await;
+
+    node.until(|event| matches!(event, BrokerEvent::Message(_))).await;
+    assert_eq!(members(&server, |_| true).await.len(), MEMBERS);
+}
+
+#[tokio::test]
+async fn held_publication_arrives_if_no_reader_can_log_in() {
+    let server = NatsServer::start("max_connections: 2").await;
+    let mut node = Client::connect(config(&[server.url()])).await;
+    node.subscribe("request", None).await;
+    node.barrier().await;
+    let (mut client, _) = member(config(&[server.url()])).await;
+
+    client.broker.readers.open(None);
+    client.broker.readers.hold_publications();
+    client.publish("request", "inventory").await;
+
+    let seen = node.until(|event| matches!(event, BrokerEvent::Message(_))).await;
+    assert_eq!(seen.payloads, ["inventory"]);
+}
+
+#[tokio::test]
 async fn renewal_replaces_all_readers_without_loss() {
     let pki = Pki::new();
     let server = NatsServer::start(&pki.server_section("localhost")).await;
