@@ -5,7 +5,11 @@ use std::time::Duration;
 use antiphon_lab::wait;
 use antiphon_tests::{Caller, Fabric, Peer, echo, pong};
 use antiphon_wire::Transport;
+use bytes::Bytes;
 use tokio::time::Instant;
+
+/// The nodes that a request names. Their answers of 50 kB fill several connections of 8 MB.
+const NODES: usize = 300;
 
 /// Sends one request, to which the other region sends `count` answers at once.
 async fn burst(fabric: &Fabric, number: u64, count: usize) {
@@ -47,27 +51,29 @@ async fn a_burst_of_replies_arrives_whole() {
     fabric.conserved().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn first_burst_of_unknown_nodes_may_exceed_one_connection() {
-    const NODES: usize = 300;
-    let fabric = Fabric::up(|options| {
+/// Starts two regions without nodes and monitors. The broker of `us` holds 8 MB for a connection.
+async fn without_monitors() -> Fabric {
+    Fabric::up(|options| {
         options.regions = 2;
         options.gateways = 1;
         options.nodes = 0;
-        options.gateway_settings = toml::toml! { broker.monitors = [] };
+        options.gateway_settings = toml::from_str("broker.monitors = []").expect("valid TOML");
         options.broker_extra = |region| {
             let pending = if region == "us" { "max_pending: 8MB\n" } else { "" };
             format!("{pending}ping_interval: \"2m\"\n")
         };
     })
-    .await;
+    .await
+}
+
+/// Sends a request to [`NODES`] nodes by name. Returns the client, and the nodes' peer with their answers.
+async fn ask_by_name(fabric: &Fabric) -> (Peer, Peer, Vec<(String, Bytes)>) {
     let mut node = Peer::connect(&fabric.lab, "us").await;
     node.subscribe("mcollective.node.>").await;
     let mut client = Peer::connect(&fabric.lab, "eu").await;
-    let (request, reply_to) = Caller::new(&fabric.lab).ping(1);
+    let (request, reply_to) = Caller::new(&fabric.lab).ping(2);
     client.subscribe(&reply_to).await;
     let names: Vec<_> = (0..NODES).map(|number| format!("n{number}.example.net")).collect();
-
     for name in &names {
         client.publish(&format!("mcollective.node.{name}"), request.clone()).await;
     }
@@ -77,6 +83,24 @@ async fn first_burst_of_unknown_nodes_may_exceed_one_connection() {
         let request = node.message(deadline).await.expect("the request crosses").payload;
         answers.push(echo(name, &Transport::decode(request).unwrap(), &[b'x'; 50_000]));
     }
+    (client, node, answers)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn region_that_a_discovery_has_shown_to_be_small_gets_no_readers() {
+    let fabric = without_monitors().await;
+    burst(&fabric, 1, 3).await;
+
+    ask_by_name(&fabric).await;
+
+    assert_eq!(fabric.metric("us", "antiphon_broker_readers", &[]).await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn first_burst_of_unknown_nodes_may_exceed_one_connection() {
+    let fabric = without_monitors().await;
+    let (mut client, mut node, answers) = ask_by_name(&fabric).await;
+
     // As on a slow machine, the answers arrive faster than the gateway reads.
     let gateway = fabric.lab.gateway("us-1").unwrap().process();
     gateway.pause();

@@ -63,8 +63,8 @@ impl Readers {
         self.order(Order::Open(presence));
     }
 
-    /// Lets publications wait until the readers that are logging in have subscribed or failed, but at
-    /// most for a second. Commands keep their order.
+    /// Lets publications wait until the readers that are logging in have subscribed or failed, but for
+    /// less than a second. Commands keep their order.
     pub fn hold_publications(&self) {
         self.hold.begin();
         if !self.order(Order::EndHold) {

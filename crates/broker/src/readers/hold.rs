@@ -8,8 +8,8 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-/// The longest time for which publications wait.
-const HOLD_MAX: Duration = Duration::from_secs(1);
+/// The longest time for which publications wait. A gateway's siblings wait a second for its answer to a ping.
+const HOLD_MAX: Duration = Duration::from_millis(600);
 
 /// The latest end of the hold; `None` if there is none. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -33,5 +33,21 @@ impl Hold {
         let mut receiver = self.0.subscribe();
         let Some(until) = *receiver.borrow() else { return };
         timeout_at(until, receiver.wait_for(Option::is_none)).await.ok();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn hold_ends_although_log_ins_hang() {
+        let hold = Hold::default();
+        hold.begin();
+        assert!(hold.is_on());
+
+        hold.ended().await;
+
+        assert!(!hold.is_on());
     }
 }

@@ -46,6 +46,7 @@ impl Shell {
             state.were_opened = true;
             let presence = self.presence_of_readers();
             self.broker.readers.open(presence);
+            self.broker.readers.hold_publications();
         } else {
             self.broker.readers.close();
         }
@@ -53,12 +54,8 @@ impl Shell {
 
     /// Opens the readers ahead of a publication that may show only by its answers that the region is large.
     pub(super) fn open_readers_first(&mut self) {
-        if self.state.readers.is_open || !self.core.may_get_many_answers() {
-            return;
-        }
-        self.follow_readers();
-        if self.state.readers.is_open {
-            self.broker.readers.hold_publications();
+        if !self.state.readers.is_open && self.core.may_get_many_answers() {
+            self.follow_readers();
         }
     }
 

@@ -33,7 +33,7 @@ impl Gateway {
     pub(crate) fn note_audience(&mut self, request: &RequestBody) {
         if !self.config.hints.monitors {
             let messages = self.ledger.account().records().published(request.request.as_str());
-            self.hints.audience.on_published(&request.target, messages, self.now.mono);
+            self.hints.audience.on_published(request, messages, self.now.mono);
         }
     }
 

@@ -1,38 +1,50 @@
 //! Whether a request may have reached many nodes that this gateway does not know.
 //!
-//! Without monitors, a gateway learns of nodes from their answers. A discovery shows them in time, with
-//! small answers. If the client has its nodes from elsewhere, the first answers may be a burst.
+//! Without monitors, a gateway learns of nodes from their answers. A discovery of all nodes shows them in
+//! time, with small answers. If the client has its nodes from elsewhere, the first answers may be a burst.
 
 use std::time::Duration;
 
+use antiphon_wire::{Filter, Transport};
+
 use super::lookups::MANY_NODES;
-use crate::Target;
+use crate::{RequestBody, Target};
 
-/// The time after a request in which its answers are expected, and after a discovery in which the
-/// requests to its nodes are.
-const WINDOW: Duration = Duration::from_secs(60);
+/// The time after a request in which a burst of its answers is expected.
+const ANSWER_TIME: Duration = Duration::from_secs(300);
+/// The time for which a discovery of all nodes counts as showing the size of their collective.
+const CENSUS_TIME: Duration = Duration::from_secs(3600);
+/// The agents that every node has.
+const BUILT_IN_AGENTS: [&str; 2] = ["discovery", "rpcutil"];
 
-/// The ends of the windows of the last discovery, and of the last request to many unknown nodes.
+/// What the requests that were published here show of the number of their nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Audience {
-    discovered_until: Duration,
+    /// The collective of the last discovery of all nodes, and until when that counts.
+    census: Option<(String, Duration)>,
+    /// Until when many unknown nodes may answer.
     unknown_until: Duration,
 }
 
 impl Audience {
     /// Notes messages of a request that are published here. `messages` includes its earlier ones.
-    pub(crate) fn on_published(&mut self, target: &Target, messages: u64, now: Duration) {
-        let may_be_many = match target {
+    pub(crate) fn on_published(&mut self, request: &RequestBody, messages: u64, now: Duration) {
+        let may_be_many = match &request.target {
             Target::Broadcast { agent } if agent == "discovery" => {
-                self.discovered_until = now + WINDOW;
+                if selects_all(request) {
+                    self.census = Some((request.collective.clone(), now + CENSUS_TIME));
+                }
                 false
             }
             Target::Broadcast { .. } => true,
             Target::Directed { .. } => messages >= MANY_NODES,
             Target::Service { .. } => false,
         };
-        if may_be_many && now >= self.discovered_until {
-            self.unknown_until = now + WINDOW;
+        let is_counted = |(collective, until): &(String, Duration)| {
+            *collective == request.collective && now < *until
+        };
+        if may_be_many && !self.census.as_ref().is_some_and(is_counted) {
+            self.unknown_until = now + ANSWER_TIME;
         }
     }
 
@@ -41,44 +53,74 @@ impl Audience {
     }
 }
 
+/// Returns true if every node matches the request's filter.
+fn selects_all(request: &RequestBody) -> bool {
+    let Ok(transport) = Transport::decode(request.payload.clone()) else { return false };
+    transport.request().is_ok_and(|request| matches_all(request.filter))
+}
+
+fn matches_all(mut filter: Filter) -> bool {
+    filter.agent.retain(|agent| !BUILT_IN_AGENTS.contains(&agent.as_str()));
+    filter.is_empty()
+}
+
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+
     use super::*;
 
     const NOW: Duration = Duration::from_secs(5);
 
-    fn broadcast(agent: &str) -> Target {
-        Target::Broadcast { agent: agent.to_owned() }
+    fn request(target: Target) -> RequestBody {
+        RequestBody {
+            request: "0".repeat(32).parse().unwrap(),
+            collective: "mcollective".to_owned(),
+            target,
+            reply_to: String::new(),
+            federated: None,
+            payload: Bytes::new(),
+        }
     }
 
-    fn directed() -> Target {
-        Target::Directed { identities: vec!["web1".to_owned()] }
+    fn broadcast(agent: &str) -> RequestBody {
+        request(Target::Broadcast { agent: agent.to_owned() })
     }
 
     #[test]
     fn broadcast_or_many_names_may_bring_many_answers_for_a_while() {
-        for (target, messages, expected) in [
+        let directed = || request(Target::Directed { identities: vec!["web1".to_owned()] });
+        for (request, messages, expected) in [
             (broadcast("rpcutil"), 1, true),
             (broadcast("discovery"), 1, false),
             (directed(), MANY_NODES, true),
             (directed(), MANY_NODES - 1, false),
-            (Target::Service { agent: "registry".to_owned() }, MANY_NODES, false),
+            (request(Target::Service { agent: "registry".to_owned() }), MANY_NODES, false),
         ] {
             let mut audience = Audience::default();
-            audience.on_published(&target, messages, NOW);
-            assert_eq!(audience.may_be_many(NOW), expected, "{target:?}, {messages}");
-            assert!(!audience.may_be_many(NOW + WINDOW));
+            audience.on_published(&request, messages, NOW);
+            assert_eq!(audience.may_be_many(NOW), expected, "{request:?}, {messages}");
+            assert!(!audience.may_be_many(NOW + ANSWER_TIME));
         }
     }
 
     #[test]
-    fn recent_discovery_has_shown_the_nodes() {
-        let mut audience = Audience::default();
-        audience.on_published(&broadcast("discovery"), 1, NOW);
-        audience.on_published(&directed(), 1000, NOW);
-        assert!(!audience.may_be_many(NOW));
+    fn census_counts_for_its_collective_until_it_is_old() {
+        for (collective, until, expected) in
+            [("mcollective", 2 * NOW, false), ("other", 2 * NOW, true), ("mcollective", NOW, true)]
+        {
+            let census = Some((collective.to_owned(), until));
+            let mut audience = Audience { census, ..Audience::default() };
+            audience.on_published(&broadcast("rpcutil"), 1, NOW);
+            assert_eq!(audience.may_be_many(NOW), expected, "{collective}, {until:?}");
+        }
+    }
 
-        audience.on_published(&directed(), 1000, NOW + WINDOW);
-        assert!(audience.may_be_many(NOW + WINDOW));
+    #[test]
+    fn filter_matches_all_only_with_built_in_agents() {
+        let names = |name: &str| vec![name.to_owned()];
+        assert!(matches_all(Filter { agent: names("rpcutil"), ..Filter::default() }));
+        assert!(!matches_all(Filter { agent: names("puppet"), ..Filter::default() }));
+        assert!(!matches_all(Filter { identity: names("web1"), ..Filter::default() }));
     }
 }
