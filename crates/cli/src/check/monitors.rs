@@ -20,7 +20,7 @@ use crate::output::{CommandLine, human};
 pub(super) const MAX_PENDING_MIN: u64 = 64 << 20;
 /// The advice for a `max_pending` that is too small.
 pub(super) const RAISE_MAX_PENDING: &str = "raise max_pending in nats-server's configuration, for \
-    example to 256MB; with GOMEMLIMIT, the server needs 512 MiB of memory, 75 KiB for each \
+    example to 128MB; with GOMEMLIMIT, the server needs 512 MiB of memory, 75 KiB for each \
     node, and 11 times max_pending for each gateway: docs/reference/broker.md#memory";
 /// Longest `ping_interval` without a warning: a frozen gateway keeps receiving its share of the
 /// queue group for three to four intervals.
