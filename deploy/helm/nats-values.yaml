@@ -46,10 +46,11 @@ container:
   env:
     GOMEMLIMIT:                           # 90 % of the limit below, also if you change that
       $tplYaml: >-
-        {{- $limit := toString .Values.container.merge.resources.limits.memory }}
+        {{- $limit := get (.Values.container.merge.resources.limits | default dict) "memory" | default "" | toString }}
         {{- $unit := regexFind "[A-Za-z]*$" $limit }}
         {{- $bytes := get (dict "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776) $unit }}
-        {{- divf (mulf (trimSuffix $unit $limit) ($bytes | default 1) 0.9) 1048576 | int64 }}MiB
+        {{- $mebibytes := divf (mulf (trimSuffix $unit $limit) ($bytes | default 1) 0.9) 1048576 | int64 }}
+        {{- ternary (printf "%dMiB" $mebibytes) "off" (gt $mebibytes 0) | quote }}
   merge:
     resources:
       requests: {cpu: 250m, memory: 256Mi}
