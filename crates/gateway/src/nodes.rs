@@ -33,9 +33,9 @@ const PAUSE_FACTOR: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// The longest such pause, for example after a disk has hung.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// The time for which changes are gathered for the file, for each node in the list: 10 s for 50,000.
+/// The time for which changes are gathered for the file, for each node in the list: 20 s for 50,000.
 /// Even one change costs a whole new file, and in a large region some node changes all the time.
-const GATHERING_PER_NODE: Duration = Duration::from_micros(200);
+const GATHERING_PER_NODE: Duration = Duration::from_micros(400);
 /// Longest time between two versions of the file. If nothing has changed, only the time of the last
 /// reading is out of date.
 const WRITE_INTERVAL: Duration = Duration::from_secs(600);

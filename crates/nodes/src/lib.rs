@@ -13,6 +13,7 @@
 //! This is the only state that grows with the number of nodes. Limits: 250,000 nodes, and 30 days for
 //! those that have left.
 
+mod budget;
 mod calendar;
 mod cluster;
 mod list;
@@ -21,6 +22,7 @@ mod schedule;
 mod view;
 
 pub use antiphon_wire::reach::{NamesPage, NamesQuery};
+pub use budget::ReadingBudget;
 pub use cluster::{Reading, ServerGlance};
 pub use list::{DismissError, FoundNode, NodeList, attendance_subjects};
 pub use schedule::{COPY_INTERVAL, GLANCE_INTERVAL};

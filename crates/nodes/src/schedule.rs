@@ -3,7 +3,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use crate::{Reading, ServerGlance};
+use crate::{
+    Reading, ReadingBudget, ServerGlance,
+    budget::{LONG_PAUSE_FACTOR, SHORT_PAUSE_FACTOR},
+};
 
 /// The interval at which a driver glances at its servers.
 pub const GLANCE_INTERVAL: Duration = Duration::from_secs(2);
@@ -12,10 +15,6 @@ pub const COPY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time after an event within which its node has connected or disconnected.
 const SETTLED: Duration = Duration::from_secs(5);
-/// The pause after a reading, as a multiple of its cost, if nodes have probably come or gone.
-const URGENT_PAUSE_FACTOR: u32 = 10;
-/// The same if the change may be that of a few clients.
-const PAUSE_FACTOR: u32 = 50;
 /// Time by which a poll is late, so that the gateway which also reads for its hints does not read twice.
 const POLL_DELAY: Duration = Duration::from_secs(5);
 
@@ -26,6 +25,9 @@ pub(crate) struct Schedule {
     begun: Duration,
     ended: Duration,
     cost: Duration,
+    budget: ReadingBudget,
+    /// The pause after the last reading, if only an event asks for the next one.
+    event_pause: Duration,
     /// The time before which a reading begins too early to show the latest event.
     unsettled_until: Duration,
     /// The time from which the list wants a reading, whatever the counters show.
@@ -49,6 +51,7 @@ impl Schedule {
     pub(crate) fn on_read(&mut self, reading: &Reading, now: Duration) {
         self.servers.clone_from(&reading.servers);
         self.cost = reading.cost;
+        self.event_pause = self.budget.spend(reading.cost, now);
         self.ended = now;
     }
 
@@ -56,11 +59,14 @@ impl Schedule {
     pub(crate) fn is_due(&self, servers: &[ServerGlance], poll: Duration, now: Duration) -> bool {
         let longest = poll + POLL_DELAY;
         let pause = if self.is_urgent(servers, now) {
-            self.cost * URGENT_PAUSE_FACTOR
+            self.cost * SHORT_PAUSE_FACTOR
+        } else if self.begun < self.unsettled_until {
+            self.event_pause
         } else if servers == self.servers {
             longest
         } else {
-            self.cost * PAUSE_FACTOR
+            // The change may be that of a few clients.
+            self.cost * LONG_PAUSE_FACTOR
         };
         self.ended + pause.min(longest) <= now
     }
@@ -68,7 +74,6 @@ impl Schedule {
     fn is_urgent(&self, servers: &[ServerGlance], now: Duration) -> bool {
         let before = connections(&self.servers);
         self.wanted.is_some_and(|wanted| wanted <= now)
-            || self.begun < self.unsettled_until
             || members(servers) != members(&self.servers)
             || connections(servers).abs_diff(before) > before / 100
     }
@@ -109,5 +114,11 @@ mod tests {
         assert_eq!(pause(&schedule, server("restarted", 20_000)), Some(10));
         schedule.on_event(Duration::ZERO);
         assert_eq!(pause(&schedule, server("a", 20_000)), Some(10));
+
+        for _ in 0..3 {
+            schedule.on_read(&reading, Duration::ZERO);
+        }
+        assert_eq!(pause(&schedule, server("a", 20_000)), Some(50), "events keep coming");
+        assert_eq!(pause(&schedule, server("restarted", 20_000)), Some(10));
     }
 }

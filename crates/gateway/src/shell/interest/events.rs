@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use antiphon_nodes::ReadingBudget;
 use tokio::{
     sync::watch,
     time::{Instant, sleep_until},
@@ -14,9 +15,6 @@ const DELAY: Duration = Duration::from_secs(1);
 const SETTLED: Duration = Duration::from_secs(5);
 /// Least pause between two readings.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
-/// The pause after a reading, as a multiple of its duration. It limits the work that a flood of
-/// events causes for the brokers.
-const PAUSE_FACTOR: u32 = 10;
 
 /// The schedule of the readings.
 #[derive(Debug)]
@@ -25,6 +23,9 @@ pub(super) struct Confirmations {
     announced: watch::Receiver<Option<Instant>>,
     /// The beginning of the latest reading.
     begun: Instant,
+    /// Limits the work that a flood of events causes. Its clock counts from `created`.
+    budget: ReadingBudget,
+    created: Instant,
     earliest: Instant,
     /// The time after which another gateway must have taken over, unless the core requests a read.
     on_duty_until: Instant,
@@ -33,7 +34,8 @@ pub(super) struct Confirmations {
 impl Confirmations {
     pub(super) fn new(announced: watch::Receiver<Option<Instant>>) -> Self {
         let now = Instant::now();
-        Self { announced, begun: now, earliest: now, on_duty_until: now }
+        let budget = ReadingBudget::default();
+        Self { announced, begun: now, budget, created: now, earliest: now, on_duty_until: now }
     }
 
     /// Notes that this gateway reads for its region, at this interval.
@@ -44,7 +46,8 @@ impl Confirmations {
     /// Notes the end of a reading.
     pub(super) fn on_read(&mut self, begun: Instant) {
         self.begun = begun;
-        self.earliest = Instant::now() + (begun.elapsed() * PAUSE_FACTOR).max(PAUSE_MIN);
+        let pause = self.budget.spend(begun.elapsed(), self.created.elapsed());
+        self.earliest = Instant::now() + pause.max(PAUSE_MIN);
     }
 
     /// Waits until a reading is due.
@@ -96,7 +99,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_flood_of_events_keeps_the_brokers_busy_for_a_tenth_of_the_time() {
+    async fn a_flood_of_events_keeps_the_brokers_busy_for_at_most_a_tenth_of_the_time() {
         assert_eq!(readings(POLL, Duration::from_secs(3), true).await, [11, 44, 77, 110]);
     }
 

@@ -105,7 +105,9 @@ pub(super) async fn follow_starts(
                 let begun = Instant::now();
                 let subjects = monitors.latest_subjects().await;
                 starts.on_read(begun);
-                let services = subjects.iter().filter_map(|subject| {
+                // Skips most subscriptions before they are parsed.
+                let candidates = subjects.iter().filter(|subject| subject.contains(".service."));
+                let services = candidates.filter_map(|subject| {
                     let Ok(Subject::Service { collective, agent }) = Subject::parse(subject) else {
                         return None;
                     };
