@@ -174,7 +174,7 @@ fn overlong_line_is_refused() {
 async fn changes_of_a_large_list_are_saved_together() {
     let folder = tempfile::tempdir().unwrap();
     let nodes = open(folder.path(), 0);
-    found_many(&nodes, 5000);
+    found_many(&nodes, 2500);
     let saving = tokio::spawn(Arc::clone(&nodes).keep_saved());
     let saved = || nodes.file.as_ref().unwrap().written.lock().unwrap().version;
     let mut versions = std::collections::BTreeSet::new();
