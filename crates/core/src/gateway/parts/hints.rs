@@ -43,7 +43,7 @@ const READING_MAX: Duration = Duration::from_secs(300);
 pub(crate) struct Hinting {
     local: Local,
     lookups: Lookups,
-    pub(crate) audience: Audience,
+    audience: Audience,
     /// Identities that other regions have too.
     duplicates: DuplicateFinder,
     settling: Settling,

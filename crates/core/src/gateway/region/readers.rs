@@ -14,7 +14,7 @@ impl Gateway {
     /// It does already when the driver gets the action that publishes this request.
     #[must_use]
     pub fn may_get_many_answers(&self) -> bool {
-        self.hints.audience.may_be_many(self.now.mono)
+        self.hints.may_get_many_answers(self.now.mono)
     }
 
     /// Returns true if our nodes answer requests of other regions on this subject.
@@ -33,7 +33,7 @@ impl Gateway {
     pub(crate) fn note_audience(&mut self, request: &RequestBody) {
         if !self.config.hints.monitors {
             let messages = self.ledger.account().records().published(request.request.as_str());
-            self.hints.audience.on_published(request, messages, self.now.mono);
+            self.hints.note_audience(request, messages, self.now.mono);
         }
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use antiphon_wire::{Filter, Transport};
 
-use super::lookups::MANY_NODES;
+use super::{Hinting, lookups::MANY_NODES};
 use crate::{RequestBody, Target};
 
 /// The time after a request in which a burst of its answers is expected.
@@ -19,16 +19,27 @@ const BUILT_IN_AGENTS: [&str; 2] = ["discovery", "rpcutil"];
 
 /// What the requests that were published here show of the number of their nodes.
 #[derive(Debug, Default)]
-pub(crate) struct Audience {
+pub(super) struct Audience {
     /// The collective of the last discovery of all nodes, and until when that counts.
     census: Option<(String, Duration)>,
     /// Until when many unknown nodes may answer.
     unknown_until: Duration,
 }
 
-impl Audience {
+impl Hinting {
     /// Notes messages of a request that are published here. `messages` includes its earlier ones.
-    pub(crate) fn on_published(&mut self, request: &RequestBody, messages: u64, now: Duration) {
+    pub(crate) fn note_audience(&mut self, request: &RequestBody, messages: u64, now: Duration) {
+        self.audience.on_published(request, messages, now);
+    }
+
+    /// Returns true while many unknown nodes may answer a request.
+    pub(crate) fn may_get_many_answers(&self, now: Duration) -> bool {
+        self.audience.may_be_many(now)
+    }
+}
+
+impl Audience {
+    fn on_published(&mut self, request: &RequestBody, messages: u64, now: Duration) {
         let may_be_many = match &request.target {
             Target::Broadcast { agent } if agent == "discovery" => {
                 if selects_all(request) {
@@ -48,7 +59,7 @@ impl Audience {
         }
     }
 
-    pub(crate) fn may_be_many(&self, now: Duration) -> bool {
+    fn may_be_many(&self, now: Duration) -> bool {
         now < self.unknown_until
     }
 }
