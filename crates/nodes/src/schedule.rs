@@ -25,6 +25,8 @@ pub(crate) struct Schedule {
     begun: Duration,
     ended: Duration,
     cost: Duration,
+    /// True if an event has asked for the last reading. Only such readings count for the budget.
+    follows_event: bool,
     budget: ReadingBudget,
     /// The pause after the last reading, if only an event asks for the next one.
     event_pause: Duration,
@@ -44,6 +46,7 @@ impl Schedule {
     }
 
     pub(crate) fn on_begun(&mut self, now: Duration) {
+        self.follows_event = self.has_unread_event();
         self.begun = now;
         self.wanted = None;
     }
@@ -51,7 +54,11 @@ impl Schedule {
     pub(crate) fn on_read(&mut self, reading: &Reading, now: Duration) {
         self.servers.clone_from(&reading.servers);
         self.cost = reading.cost;
-        self.event_pause = self.budget.spend(reading.cost, now);
+        self.event_pause = if self.follows_event {
+            self.budget.spend(reading.cost, now)
+        } else {
+            reading.cost * SHORT_PAUSE_FACTOR
+        };
         self.ended = now;
     }
 
@@ -60,7 +67,7 @@ impl Schedule {
         let longest = poll + POLL_DELAY;
         let pause = if self.is_urgent(servers, now) {
             self.cost * SHORT_PAUSE_FACTOR
-        } else if self.begun < self.unsettled_until {
+        } else if self.has_unread_event() {
             self.event_pause
         } else if servers == self.servers {
             longest
@@ -69,6 +76,10 @@ impl Schedule {
             self.cost * LONG_PAUSE_FACTOR
         };
         self.ended + pause.min(longest) <= now
+    }
+
+    fn has_unread_event(&self) -> bool {
+        self.begun < self.unsettled_until
     }
 
     fn is_urgent(&self, servers: &[ServerGlance], now: Duration) -> bool {
@@ -106,7 +117,13 @@ mod tests {
         let mut schedule = Schedule::default();
         let cost = Duration::from_secs(1);
         let reading = Reading { servers: vec![server("a", 20_000)], cost, ..Reading::default() };
-        schedule.on_read(&reading, Duration::ZERO);
+        let read_often = |schedule: &mut Schedule| {
+            for _ in 0..4 {
+                schedule.on_begun(Duration::ZERO);
+                schedule.on_read(&reading, Duration::ZERO);
+            }
+        };
+        read_often(&mut schedule);
 
         assert_eq!(pause(&schedule, server("a", 20_000)), Some(125));
         assert_eq!(pause(&schedule, server("a", 20_001)), Some(50), "a client");
@@ -115,9 +132,7 @@ mod tests {
         schedule.on_event(Duration::ZERO);
         assert_eq!(pause(&schedule, server("a", 20_000)), Some(10));
 
-        for _ in 0..3 {
-            schedule.on_read(&reading, Duration::ZERO);
-        }
+        read_often(&mut schedule);
         assert_eq!(pause(&schedule, server("a", 20_000)), Some(50), "events keep coming");
         assert_eq!(pause(&schedule, server("restarted", 20_000)), Some(10));
     }
