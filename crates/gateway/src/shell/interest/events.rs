@@ -99,8 +99,9 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_flood_of_events_keeps_the_brokers_busy_for_at_most_a_tenth_of_the_time() {
-        assert_eq!(readings(POLL, Duration::from_secs(3), true).await, [11, 44, 77, 110]);
+    async fn a_flood_of_events_gets_readings_less_and_less_often() {
+        let seconds = readings(10 * POLL, Duration::from_secs(3), true).await;
+        assert_eq!(seconds, [11, 44, 77, 110, 164], "the next pause is longer than the test waits");
     }
 
     #[tokio::test(start_paused = true)]
