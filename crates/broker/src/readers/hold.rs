@@ -11,7 +11,7 @@ use tokio::{
 /// The longest time for which publications wait. A gateway's siblings wait a second for its answer to a ping.
 const HOLD_MAX: Duration = Duration::from_millis(600);
 
-/// The latest end of the hold; `None` if there is none. Clones share it.
+/// The deadline of the current hold, or `None` while publications need not wait. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Hold(watch::Sender<Option<Instant>>);
 

@@ -52,7 +52,7 @@ impl Shell {
         }
     }
 
-    /// Opens the readers ahead of a publication that may show only by its answers that the region is large.
+    /// Opens the readers before a request is published that many unknown nodes may answer.
     pub(super) fn open_readers_first(&mut self) {
         if !self.state.readers.is_open && self.core.may_get_many_answers() {
             self.follow_readers();

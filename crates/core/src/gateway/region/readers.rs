@@ -11,7 +11,7 @@ impl Gateway {
     }
 
     /// Returns true while a request may be answered by many nodes that this gateway does not know yet.
-    /// It does already when the driver gets the action that publishes this request.
+    /// This is already true when the driver gets the action that publishes the request.
     #[must_use]
     pub fn may_get_many_answers(&self) -> bool {
         self.hints.may_get_many_answers(self.now.mono)
@@ -29,7 +29,7 @@ impl Gateway {
         self.siblings.watches_connection_of(&self.me.gateway)
     }
 
-    /// Notes a request that was published. Monitors show the size of a region without one.
+    /// Notes a published request. A gateway with monitors skips this, because they show the region's size.
     pub(crate) fn note_audience(&mut self, request: &RequestBody) {
         if !self.config.hints.monitors {
             let messages = self.ledger.account().records().published(request.request.as_str());

@@ -1,4 +1,4 @@
-//! Whether a request may have reached many nodes that this gateway does not know.
+//! Detects requests that many nodes may answer before this gateway knows them.
 //!
 //! Without monitors, a gateway learns of nodes from their answers. A discovery of all nodes shows them in
 //! time, with small answers. If the client has its nodes from elsewhere, the first answers may be a burst.
@@ -17,12 +17,12 @@ const CENSUS_TIME: Duration = Duration::from_secs(3600);
 /// The agents that every node has.
 const BUILT_IN_AGENTS: [&str; 2] = ["discovery", "rpcutil"];
 
-/// What the requests that were published here show of the number of their nodes.
+/// The deadlines that follow from the discoveries and requests that this gateway has published.
 #[derive(Debug, Default)]
 pub(super) struct Audience {
     /// The collective of the last discovery of all nodes, and until when that counts.
     census: Option<(String, Duration)>,
-    /// Until when many unknown nodes may answer.
+    /// The time until which many unknown nodes may answer.
     unknown_until: Duration,
 }
 
