@@ -27,7 +27,7 @@ config:
     enabled: true                         # broker.monitors of the gateways; plain HTTP, keep it inside the cluster
     port: 8222
   merge:
-    max_pending: 134217728                # for each of a gateway's nine connections
+    max_pending: 134217728                # for each of a gateway's connections
     ping_interval: 5s                     # a frozen gateway keeps its share of the queue group until it misses its pings
     ping_max: 2
 tlsCA:

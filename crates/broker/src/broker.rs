@@ -65,6 +65,7 @@ pub fn connect(config: BrokerConfig, shutdown: CancellationToken) -> Result<Brok
         events: event_sender.downgrade(),
         place,
         hold: port.hold.clone(),
+        relieves_main: false,
     });
     let task = tokio::spawn(Driver::new(config, port, budget.clone(), place_sender).run());
     Ok(Broker { commands, events, budget, readers, stats, task })

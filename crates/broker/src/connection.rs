@@ -9,6 +9,6 @@ mod pump;
 mod session;
 
 pub(crate) use dial::{DialError, Dialled, Toward, dial};
-pub(crate) use handover::at;
+pub(crate) use handover::{PROPAGATION, at};
 pub(crate) use pump::{Outcome, Pump};
 pub(crate) use session::Ended;

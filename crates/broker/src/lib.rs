@@ -98,7 +98,7 @@ pub use monitor::{
     Varz, VarzCluster,
 };
 pub use port::{
-    BarrierId, BrokerCommand, BrokerEvent, Delivery, Headers, Operation, Publication,
+    BarrierId, BrokerCommand, BrokerEvent, Delivery, Headers, Operation, Publication, Receipt,
     RefusedPublish, ServerInfo, SubscriptionId,
 };
 pub use readers::{Presence, Readers};

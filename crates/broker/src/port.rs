@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tokio::sync::mpsc;
 
 use crate::budget::MemoryPermit;
 
@@ -37,6 +38,17 @@ pub enum BrokerCommand {
         /// The subscription to end.
         id: SubscriptionId,
     },
+    /// Takes subscriptions off the server without loss, but keeps them for [`BrokerCommand::Resume`].
+    /// [`Readers`](crate::Readers) send both commands.
+    Suspend {
+        /// The subscriptions. Unknown ones are ignored.
+        ids: Vec<SubscriptionId>,
+    },
+    /// Makes all suspended subscriptions again.
+    Resume {
+        /// Dropped when the server has confirmed them, or if there is no connection.
+        receipt: Receipt,
+    },
     /// Publishes a message at most once. Nothing is buffered while there is no connection.
     Publish(Publication),
     /// Publishes a message with a reply subject, at most once. With
@@ -66,6 +78,20 @@ pub enum BrokerCommand {
     /// Closes the connection when the server has processed every earlier command, or after one
     /// second. [`BrokerEvent::Closed`] is the last event. Later commands are ignored.
     Close,
+}
+
+/// Tells the sender of a command that it is done, by being dropped.
+#[derive(Clone, Debug)]
+pub struct Receipt {
+    _open: mpsc::Sender<()>,
+}
+
+impl Receipt {
+    /// Returns a receipt, and the channel that closes with it.
+    pub(crate) fn new() -> (Self, mpsc::Receiver<()>) {
+        let (sender, receiver) = mpsc::channel(1);
+        (Self { _open: sender }, receiver)
+    }
 }
 
 /// The NATS headers of a publication, as names and values. Many publications can share them.

@@ -3,12 +3,13 @@
 //! A server reads many publishers at once, but has one writer and one `max_pending` for each connection.
 //! In a burst, it disconnects even a subscriber that reads as fast as it can.
 //!
-//! The main connection stays in each group, so readers may come and go without a gap. Their messages
-//! arrive among its events, and count against its budget. Readers never publish.
+//! The main connection is in each group while there are no readers, so they may come and go without a gap.
+//! Their messages arrive among its events, and count against its budget. Readers never publish.
 
 mod hold;
 mod pool;
 mod reader;
+mod relief;
 
 use std::collections::BTreeMap;
 
@@ -50,6 +51,14 @@ impl Readers {
     pub(crate) fn new(adapter: Adapter) -> Self {
         let hold = adapter.hold.clone();
         Self { adapter: Some(Box::new(adapter)), hold, ..Self::default() }
+    }
+
+    /// Keeps the main connection out of the shared groups while readers serve them, so that a burst cannot
+    /// close it. The server then holds a ninth less of the burst. Must precede [`Readers::open`].
+    pub fn relieve_main(&mut self) {
+        if let Some(adapter) = &mut self.adapter {
+            adapter.relieves_main = true;
+        }
     }
 
     /// Opens the readers in the background, and keeps them open. If the server or the account is full,

@@ -105,6 +105,14 @@ impl AdapterState {
                     self.end_subscription(id);
                 }
             }
+            BrokerCommand::Suspend { ids } => {
+                for id in ids {
+                    self.subscriptions.suspend(id);
+                }
+            }
+            BrokerCommand::Resume { .. } => {
+                self.subscriptions.resume();
+            }
             BrokerCommand::Publish(crate::Publication { subject, .. })
             | BrokerCommand::Request { subject, .. } => self.report(BrokerEvent::PublishRefused {
                 subject,

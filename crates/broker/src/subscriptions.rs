@@ -15,11 +15,14 @@ struct Subscription {
 }
 
 /// ```text
-///   add ──▶ Live ──leave──▶ Leaving ──end──▶ (gone)
+///   add ──▶ Live ◀──▶ Suspended
+///            └────────────┴──leave──▶ Leaving ──end──▶ (gone)
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Live,
+    /// The server does not have it, or is about to remove it. Messages are still delivered to the caller.
+    Suspended,
     /// UNSUB was written, but its PONG has not arrived. Messages are still delivered to the caller.
     Leaving,
 }
@@ -37,15 +40,36 @@ impl Subscriptions {
         Some(&self.0.entry(id).or_insert(subscription).pattern)
     }
 
-    /// Starts to end a subscription. Returns false if it is not live.
+    /// Starts to end a subscription. Returns false if it is unknown, or already being ended.
     pub(crate) fn leave(&mut self, id: SubscriptionId) -> bool {
+        self.change(id, State::Leaving)
+    }
+
+    /// Suspends a subscription. Returns false if it is not live.
+    pub(crate) fn suspend(&mut self, id: SubscriptionId) -> bool {
+        self.change(id, State::Suspended)
+    }
+
+    fn change(&mut self, id: SubscriptionId, state: State) -> bool {
         match self.0.get_mut(&id) {
-            Some(subscription) if subscription.state == State::Live => {
-                subscription.state = State::Leaving;
+            Some(subscription) if ![state, State::Leaving].contains(&subscription.state) => {
+                subscription.state = state;
                 true
             }
             Some(_) | None => false,
         }
+    }
+
+    /// Makes the suspended subscriptions live, and returns them.
+    pub(crate) fn resume(&mut self) -> Vec<(SubscriptionId, &Pattern)> {
+        let mut resumed = Vec::new();
+        for (id, subscription) in &mut self.0 {
+            if subscription.state == State::Suspended {
+                subscription.state = State::Live;
+                resumed.push((*id, &subscription.pattern));
+            }
+        }
+        resumed
     }
 
     /// Returns true if this subscription is being ended.
@@ -64,7 +88,7 @@ impl Subscriptions {
         let is_leaving =
             |(_, subscription): &(_, &Subscription)| subscription.state == State::Leaving;
         let ended: Vec<_> = self.0.iter().filter(is_leaving).map(|(id, _)| *id).collect();
-        self.0.retain(|_, subscription| subscription.state == State::Live);
+        self.0.retain(|_, subscription| subscription.state != State::Leaving);
         ended
     }
 
@@ -107,5 +131,20 @@ mod tests {
         assert_eq!(subscriptions.live().map(|(id, _)| id).collect::<Vec<_>>(), [stays]);
         assert_eq!(subscriptions.end_leaving(), [leaves]);
         assert!(!subscriptions.is_known(leaves) && subscriptions.is_known(stays));
+    }
+
+    #[test]
+    fn suspended_subscription_outlasts_a_connection_and_resumes_unless_it_has_left() {
+        let mut subscriptions = Subscriptions::default();
+        let (stays, leaves) = (SubscriptionId(1), SubscriptionId(2));
+        for id in [stays, leaves] {
+            subscriptions.add(id, Pattern::new("a".to_owned(), None).unwrap());
+            assert!(subscriptions.suspend(id) && !subscriptions.suspend(id));
+        }
+        assert!(subscriptions.leave(leaves) && !subscriptions.suspend(leaves));
+        assert_eq!(subscriptions.end_leaving(), [leaves]);
+        assert_eq!(subscriptions.live().count(), 0);
+        assert_eq!(subscriptions.resume().len(), 1);
+        assert_eq!(subscriptions.live().map(|(id, _)| id).collect::<Vec<_>>(), [stays]);
     }
 }

@@ -280,6 +280,8 @@ impl Pump {
             BrokerCommand::Barrier { .. } => false,
             BrokerCommand::Subscribe { .. }
             | BrokerCommand::Unsubscribe { .. }
+            | BrokerCommand::Suspend { .. }
+            | BrokerCommand::Resume { .. }
             | BrokerCommand::ReadBarrier { .. }
             | BrokerCommand::Close => self.handover.is_taking_over(),
         }

@@ -20,7 +20,8 @@ use crate::{
     denied::Denied,
     limits::Limits,
     port::{
-        BarrierId, BrokerCommand, BrokerEvent, Delivery, Operation, Publication, SubscriptionId,
+        BarrierId, BrokerCommand, BrokerEvent, Delivery, Operation, Publication, Receipt,
+        SubscriptionId,
     },
     protocol::{
         Denial, Encoder, Info, PAYLOAD_BYTES_MAX, Pattern, ServerMessage, ServerOp, decode_headers,
@@ -71,6 +72,8 @@ enum PendingPong {
     Subscribe(SubscriptionId),
     Barrier(BarrierId),
     Leave(SubscriptionId),
+    /// The server has processed the oldest [`BrokerCommand::Resume`].
+    Resumed,
     /// Everything that the server held back during pause number `.0` has been read.
     CaughtUp(u64),
     /// Everything that had waited in this connection when it took over has been read.
@@ -114,6 +117,8 @@ pub(crate) struct Session {
     pub(crate) out: Encoder,
     /// The unanswered PINGs, each with the value of `read_bytes` when it was written.
     pending_pongs: VecDeque<(PendingPong, u64)>,
+    /// One receipt for each [`PendingPong::Resumed`].
+    receipts: VecDeque<Receipt>,
     /// The size of all messages so far, in bytes.
     read_bytes: u64,
     wanted: Option<Purpose>,
@@ -141,6 +146,7 @@ impl Session {
             reported_limits: Limits::of(info),
             out: Encoder::default(),
             pending_pongs: VecDeque::new(),
+            receipts: VecDeque::new(),
             read_bytes: 0,
             wanted: None,
             phase: Phase::Open,
@@ -234,6 +240,8 @@ impl Session {
                 }
             }
             BrokerCommand::Unsubscribe { id } => self.leave(id, state),
+            BrokerCommand::Suspend { ids } => self.suspend(ids, state),
+            BrokerCommand::Resume { receipt } => self.resume(receipt, state),
             BrokerCommand::Publish(publication) => self.publish(publication, None, state),
             BrokerCommand::Request { subject, reply, payload } => {
                 let publication = Publication { subject, headers: Default::default(), payload };
@@ -264,6 +272,22 @@ impl Session {
         } else if !state.subscriptions.is_leaving(id) {
             state.end_subscription(id);
         }
+    }
+
+    fn suspend(&mut self, ids: Vec<SubscriptionId>, state: &mut AdapterState) {
+        for id in ids {
+            if state.subscriptions.suspend(id) {
+                self.out.unsubscribe(id.0);
+            }
+        }
+    }
+
+    fn resume(&mut self, receipt: Receipt, state: &mut AdapterState) {
+        for (id, pattern) in state.subscriptions.resume() {
+            self.subscribe(id, pattern);
+        }
+        self.receipts.push_back(receipt);
+        self.ping(PendingPong::Resumed);
     }
 
     fn publish(&mut self, publication: Publication, reply: Option<&str>, state: &mut AdapterState) {
@@ -338,6 +362,7 @@ impl Session {
         match self.pending_pongs.pop_front().map(|(pong, _)| pong) {
             Some(PendingPong::Barrier(id)) => state.report(BrokerEvent::BarrierPassed { id }),
             Some(PendingPong::Leave(id)) => state.end_subscription(id),
+            Some(PendingPong::Resumed) => drop(self.receipts.pop_front()),
             Some(PendingPong::AskedAgain) => Self::on_asked_again(state),
             Some(PendingPong::CaughtUp(pause)) if pause == self.read_pauses => self.behind = false,
             Some(PendingPong::CaughtUp(_)) => self.ping(PendingPong::CaughtUp(self.read_pauses)),

@@ -93,6 +93,8 @@ impl MemoryConnection {
             Some(BrokerCommand::Barrier { id } | BrokerCommand::ReadBarrier { id }) => {
                 exchange.barrier(self.id, id)
             }
+            // This adapter has no readers.
+            Some(BrokerCommand::Suspend { .. } | BrokerCommand::Resume { .. }) => {}
             Some(BrokerCommand::Close) | None => return false,
         }
         true

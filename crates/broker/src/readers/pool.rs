@@ -17,6 +17,7 @@ use tokio::{
 use super::{
     Hold, Presence,
     reader::{Reader, Report},
+    relief::{Cover, Relief},
 };
 use crate::{
     budget::MemoryBudget,
@@ -27,9 +28,10 @@ use crate::{
     stats::Stats,
 };
 
-/// The number of readers. A server with default settings may then hold 576 MB for the caller.
+/// The number of readers. A server with default settings holds 64 MB for each.
 const READERS: usize = 8;
-/// The pause before a lost reader is replaced, and the first one after a failed log-in.
+/// The pause before a reader is replaced that was lost without a burst, and the first one after a failed
+/// log-in.
 const REPLACE_AFTER: Duration = Duration::from_secs(1);
 /// The longest pause after failed log-ins.
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
@@ -57,6 +59,8 @@ pub(crate) struct Adapter {
     /// `None` while the main connection is down.
     pub(crate) place: watch::Receiver<Option<Place>>,
     pub(crate) hold: Hold,
+    /// See [`super::Readers::relieve_main`].
+    pub(crate) relieves_main: bool,
 }
 
 /// A call of [`super::Readers`].
@@ -95,6 +99,10 @@ pub(super) struct Pool {
     last_barrier: u64,
     /// The barrier that ends the [`Hold`]. Readers that are still logging in must pass it too.
     hold_barrier: Option<BarrierId>,
+    relief: Relief,
+    /// The latest loss of a reader, while the groups may have no member. The caller distrusts what
+    /// precedes the report, so that must follow the gap.
+    unreported: Option<BrokerEvent>,
 }
 
 impl Pool {
@@ -120,6 +128,8 @@ impl Pool {
             deferred: VecDeque::new(),
             last_barrier: 0,
             hold_barrier: None,
+            relief: Relief::default(),
+            unreported: None,
         }
     }
 
@@ -130,14 +140,15 @@ impl Pool {
             tokio::select! {
                 order = orders.recv() => match order {
                     Some(order) => self.on_order(order),
-                    None => return,
+                    None => return self.relieve_main(Cover::Absent).await,
                 },
                 moved = self.adapter.place.changed() => match moved {
-                    Ok(()) => self.paused_until = None,
+                    Ok(()) => self.on_main_moved(),
                     Err(_) => return,
                 },
                 Some(Ok(dialled)) = self.dials.join_next() => self.on_dialled(dialled, &reporter),
                 Some((number, report)) = reports.recv() => self.on_report(number, report).await,
+                () = self.relief.advance() => {}
                 () = at(self.paused_until) => self.paused_until = None,
                 () = at(self.probe_at), if self.probe.is_empty() => self.start_probe(),
                 Some(Ok(probed)) = self.probe.join_next() => match probed {
@@ -146,8 +157,15 @@ impl Pool {
                 },
             }
             self.adapter.stats.set_readers(self.staying().count());
-            self.release_confirmed().await;
             self.dial_missing();
+            let cover = self.cover();
+            self.relieve_main(cover).await;
+            self.unsubscribe_dismissed();
+            if cover != Cover::Coming {
+                // The caller learns of a loss before a barrier passes without that reader.
+                self.report_loss().await;
+                self.release_confirmed().await;
+            }
             self.end_hold_if_subscribed();
         }
     }
@@ -157,7 +175,7 @@ impl Pool {
             Order::Open(presence) => {
                 // The server may have refused nothing but these subjects.
                 if self.presence.is_some() && presence.is_none() {
-                    self.leave_all();
+                    self.dismiss_all();
                     self.paused_until = None;
                 }
                 self.is_open = true;
@@ -166,20 +184,29 @@ impl Pool {
             Order::Close => {
                 self.is_open = false;
                 self.adapter.stats.set_connection_limit(None);
-                self.leave_all();
+                self.dismiss_all();
             }
             Order::Share(id, command) => {
                 self.staying().for_each(|reader| reader.send(command.clone()));
                 self.shared.insert(id, command);
+                self.confirm_all();
             }
             Order::Unsubscribe(id) => {
                 self.shared.remove(&id);
-                self.staying().for_each(|reader| reader.send(BrokerCommand::Unsubscribe { id }));
+                for reader in self.readers.values() {
+                    reader.send(BrokerCommand::Unsubscribe { id });
+                }
                 self.defer(BrokerCommand::Unsubscribe { id });
             }
             Order::Barrier(id) => self.defer(BrokerCommand::ReadBarrier { id }),
             Order::EndHold => self.hold_barrier = Some(self.ask_all()),
         }
+    }
+
+    /// Handles that the main connection was lost or replaced. The readers may be dead without knowing it.
+    fn on_main_moved(&mut self) {
+        self.paused_until = None;
+        self.confirm_all();
     }
 
     fn on_dialled(
@@ -202,6 +229,7 @@ impl Pool {
             reader.show_presence(presence, number);
         }
         self.shared.values().for_each(|command| reader.send(command.clone()));
+        reader.confirm(self.next_barrier());
         if let Some(barrier) = self.hold_barrier {
             reader.ask(barrier);
         }
@@ -226,12 +254,41 @@ impl Pool {
             Report::Refused(_) | Report::NotRenewed(_) => {}
             Report::Lost { reason, lagged } => {
                 self.readers.remove(&number);
-                self.pause(REPLACE_AFTER);
-                // The caller learns of the loss before a barrier passes without this reader.
-                if let Some(events) = self.adapter.events.upgrade() {
-                    events.send(BrokerEvent::ReaderLost { number, reason, lagged }).await.ok();
+                if !lagged {
+                    self.pause(REPLACE_AFTER);
                 }
+                self.report_loss().await;
+                self.unreported = Some(BrokerEvent::ReaderLost { number, reason, lagged });
             }
+        }
+    }
+
+    async fn report_loss(&mut self) {
+        if let Some(loss) = self.unreported.take()
+            && let Some(events) = self.adapter.events.upgrade()
+        {
+            events.send(loss).await.ok();
+        }
+    }
+
+    fn cover(&self) -> Cover {
+        let is_replacing = !self.dials.is_empty() || self.staying().next().is_some();
+        if !self.adapter.relieves_main {
+            Cover::Absent
+        } else if self.staying().any(Reader::is_subscribed) {
+            Cover::Present
+        } else if self.unreported.is_some() && is_replacing {
+            Cover::Coming
+        } else {
+            Cover::Absent
+        }
+    }
+
+    async fn relieve_main(&mut self, cover: Cover) {
+        if let Some(command) = self.relief.follow(cover, self.shared.keys().copied())
+            && let Some(commands) = self.adapter.commands.upgrade()
+        {
+            commands.send(command).await.ok();
         }
     }
 
@@ -250,7 +307,7 @@ impl Pool {
 
     fn give_way(&mut self, reason: &str) {
         tracing::info!(reason, "cannot use further broker connections, reading answers over one");
-        self.leave_all();
+        self.dismiss_all();
         self.pause(RETRY_AFTER);
     }
 
@@ -258,14 +315,26 @@ impl Pool {
         self.paused_until = self.paused_until.max(Some(Instant::now() + pause));
     }
 
-    fn leave_all(&mut self) {
+    fn dismiss_all(&mut self) {
         self.dials = JoinSet::new();
         self.probe = JoinSet::new();
         self.probe_at = None;
+        self.readers.values_mut().for_each(Reader::dismiss);
+    }
+
+    fn unsubscribe_dismissed(&mut self) {
+        if !self.relief.is_settled() {
+            return;
+        }
         let barrier = self.next_barrier();
-        for reader in self.readers.values_mut().filter(|reader| !reader.is_leaving()) {
+        for reader in self.readers.values_mut().filter(|reader| reader.is_dismissed()) {
             reader.leave(self.shared.keys().copied(), barrier);
         }
+    }
+
+    fn confirm_all(&mut self) {
+        let barrier = self.next_barrier();
+        self.readers.values_mut().for_each(|reader| reader.confirm(barrier));
     }
 
     fn defer(&mut self, command: BrokerCommand) {

@@ -26,7 +26,17 @@ pub(super) struct Reader {
     stop: CancellationToken,
     /// The barriers that have not passed, in order.
     barriers: VecDeque<BarrierId>,
-    is_leaving: bool,
+    /// The barrier that follows its subscriptions.
+    subscribed_by: Option<BarrierId>,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    Staying,
+    /// It keeps its subscriptions only until another connection has them.
+    Dismissed,
+    Unsubscribing,
 }
 
 /// An event that the pool must handle. The reader has delivered its earlier messages.
@@ -67,7 +77,8 @@ impl Reader {
             let end = serving.await.unwrap_or_else(|error| Report::lost(&error.to_string()));
             reporter.send((number, end)).await.ok();
         });
-        Some(Self { commands, stop, barriers: VecDeque::new(), is_leaving: false })
+        let barriers = VecDeque::new();
+        Some(Self { commands, stop, barriers, subscribed_by: None, stage: Stage::Staying })
     }
 
     /// Sends a command. A reader that cannot take it is stopped, and so reported as lost.
@@ -98,6 +109,26 @@ impl Reader {
         self.barriers.contains(&barrier)
     }
 
+    /// Asks the server to confirm the subscriptions. They do not count until it has.
+    pub(super) fn confirm(&mut self, barrier: BarrierId) {
+        self.subscribed_by = Some(barrier);
+        self.ask(barrier);
+    }
+
+    pub(super) fn is_subscribed(&self) -> bool {
+        self.subscribed_by.is_some_and(|barrier| !self.awaits(barrier))
+    }
+
+    pub(super) fn dismiss(&mut self) {
+        if self.stage == Stage::Staying {
+            self.stage = Stage::Dismissed;
+        }
+    }
+
+    pub(super) fn is_dismissed(&self) -> bool {
+        self.stage == Stage::Dismissed
+    }
+
     /// Ends all subscriptions. The reader has left when the barrier has passed.
     pub(super) fn leave(
         &mut self,
@@ -106,15 +137,15 @@ impl Reader {
     ) {
         shared.chain(DISCARDED).for_each(|id| self.send(BrokerCommand::Unsubscribe { id }));
         self.ask(barrier);
-        self.is_leaving = true;
+        self.stage = Stage::Unsubscribing;
     }
 
     pub(super) fn is_leaving(&self) -> bool {
-        self.is_leaving
+        self.stage != Stage::Staying
     }
 
     pub(super) fn has_left(&self) -> bool {
-        self.is_leaving && self.barriers.is_empty()
+        self.stage == Stage::Unsubscribing && self.barriers.is_empty()
     }
 }
 

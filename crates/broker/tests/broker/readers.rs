@@ -71,6 +71,14 @@ async fn open(client: &mut Client, server: &NatsServer) -> BTreeSet<u64> {
     members(server, |found| found.len() == MEMBERS).await
 }
 
+/// Opens readers that relieve the main connection, and returns them when that has left the group.
+async fn relieve(client: &mut Client, server: &NatsServer) -> BTreeSet<u64> {
+    let main = members(server, |found| found.len() == 1).await;
+    client.broker.readers.relieve_main();
+    client.broker.readers.open(None);
+    members(server, |found| found.len() == MEMBERS - 1 && found.is_disjoint(&main)).await
+}
+
 async fn barrier_of_all(client: &mut Client) -> Seen {
     assert!(client.broker.readers.barrier(BarrierId(0)).is_none());
     let mut seen = client.until(|event| matches!(event, BrokerEvent::BarrierPassed { .. })).await;
@@ -144,6 +152,102 @@ async fn readers_come_and_go_without_loss() {
         assert_lossless(&mut publisher, &mut client, members(&server, |found| found.len() == 1))
             .await;
     }
+}
+
+#[tokio::test]
+async fn main_connection_leaves_and_returns_without_loss() {
+    let server = NatsServer::start("").await;
+    // The main connection is slower than its readers.
+    let relay = relay::delayed(server.port(), Duration::ZERO).await;
+    let slow = relay::delayed(server.port(), Duration::from_millis(300)).await;
+    relay.set_target(slow.address());
+    let mut publisher = Client::connect(config(&[server.url()])).await;
+    let (mut client, _) = member(config(&[relay::url(&relay)])).await;
+    relay.set_target(([127, 0, 0, 1], server.port()).into());
+    let main = members(&server, |found| found.len() == 1).await;
+    client.broker.readers.relieve_main();
+
+    for _ in 0..2 {
+        client.broker.readers.open(None);
+        let relieved = members(&server, |found| found.is_disjoint(&main));
+        assert_lossless(&mut publisher, &mut client, relieved).await;
+        client.broker.readers.close();
+        assert_lossless(&mut publisher, &mut client, members(&server, |found| *found == main))
+            .await;
+    }
+}
+
+#[tokio::test]
+async fn burst_that_closes_all_readers_spares_the_main_connection() {
+    let server = NatsServer::start("max_pending: 2MB\nwrite_deadline: 60s").await;
+    let mut publisher = Client::connect(config(&[server.url()])).await;
+    let (mut client, _) =
+        member(BrokerConfig { memory_bytes_max: 1, ..config(&[server.url()]) }).await;
+    client.subscribe("requests", None).await;
+    client.barrier().await;
+    relieve(&mut client, &server).await;
+
+    // This also exceeds the buffers of the sockets.
+    for _ in 0..400 {
+        publisher.publish(SUBJECT, vec![b'x'; 500_000]).await;
+    }
+    publisher.publish("requests", "ping").await;
+    publisher.barrier().await;
+
+    let seen = barrier_of_all(&mut client).await;
+    assert!(seen.payloads.iter().any(|payload| payload == "ping"), "{:?}", seen.others);
+    assert_eq!(seen.others.len(), MEMBERS - 1, "{:?}", seen.others);
+    assert!(seen.others.iter().all(|event| event.starts_with("ReaderLost")), "{:?}", seen.others);
+    // The last report follows the gap.
+    publisher.publish(SUBJECT, "after").await;
+    publisher.barrier().await;
+    assert_eq!(barrier_of_all(&mut client).await.payloads, ["after"]);
+}
+
+#[tokio::test]
+async fn main_connection_returns_before_the_loss_of_its_last_reader_is_reported() {
+    let server = NatsServer::start("").await;
+    let inner = relay::delayed(server.port(), Duration::ZERO).await;
+    let outer = relay::delayed(server.port(), Duration::ZERO).await;
+    let mut publisher = Client::connect(config(&[server.url()])).await;
+    let (mut client, _) = member(config(&[relay::url(&outer)])).await;
+    // Only the readers pass the inner relay.
+    outer.set_target(inner.address());
+    let readers = relieve(&mut client, &server).await;
+
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    outer.set_target(silent.local_addr().unwrap());
+    inner.reset();
+
+    for _ in &readers {
+        client.until(|event| matches!(event, BrokerEvent::ReaderLost { .. })).await;
+    }
+    client.barrier().await;
+    assert_eq!(members(&server, |_| true).await.difference(&readers).count(), 1);
+    members(&server, |found| found.is_disjoint(&readers)).await;
+    publisher.publish(SUBJECT, "after").await;
+    publisher.barrier().await;
+    assert_eq!(barrier_of_all(&mut client).await.payloads, ["after"]);
+}
+
+#[tokio::test]
+async fn main_connection_that_reconnects_does_not_rely_on_silent_readers() {
+    let server = NatsServer::start("").await;
+    let of_main = relay::delayed(server.port(), Duration::ZERO).await;
+    let of_readers = relay::delayed(server.port(), Duration::ZERO).await;
+    let outer = relay::delayed(server.port(), Duration::ZERO).await;
+    outer.set_target(of_main.address());
+    let (mut client, _) = member(config(&[relay::url(&outer)])).await;
+    outer.set_target(of_readers.address());
+    let readers = relieve(&mut client, &server).await;
+    outer.set_target(([127, 0, 0, 1], server.port()).into());
+
+    of_readers.black_hole();
+    of_main.reset();
+
+    members(&server, |found| found.difference(&readers).count() == 1).await;
+    let seen = client.until(|event| matches!(event, BrokerEvent::Connected(_))).await;
+    assert!(!seen.others.iter().any(|event| event.starts_with("ReaderLost")), "{seen:?}");
 }
 
 #[tokio::test]

@@ -64,7 +64,9 @@ impl BrokerOut {
         }
     }
 
-    pub(crate) fn with_readers(self, readers: Readers) -> Self {
+    pub(crate) fn with_readers(self, mut readers: Readers) -> Self {
+        // One user's answers must not cost the requests of others.
+        readers.relieve_main();
         Self { readers, ..self }
     }
 
@@ -176,6 +178,8 @@ impl BrokerOut {
                     }
                     BrokerCommand::Subscribe { .. }
                     | BrokerCommand::Unsubscribe { .. }
+                    | BrokerCommand::Suspend { .. }
+                    | BrokerCommand::Resume { .. }
                     | BrokerCommand::Request { .. }
                     | BrokerCommand::Barrier { .. }
                     | BrokerCommand::ReadBarrier { .. }
