@@ -6,9 +6,6 @@ use antiphon_wire::{Agent, Filter};
 
 use crate::Wanted;
 
-/// The agents that every node has.
-const COMMON_AGENTS: [&str; 2] = ["discovery", "rpcutil"];
-
 /// The nodes for which a request is meant.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Audience {
@@ -29,7 +26,7 @@ impl Audience {
     pub(crate) fn of_search(wanted: &Wanted<'_>) -> Self {
         let mut rest = wanted.filter.clone();
         let mut agents: BTreeSet<_> = rest.agent.drain(..).collect();
-        agents.retain(|agent| !COMMON_AGENTS.contains(&agent.as_str()));
+        agents.retain(|agent| !Filter::COMMON_AGENTS.contains(&agent.as_str()));
         if !rest.is_empty() {
             return Self::Selected;
         }
@@ -52,7 +49,8 @@ impl Audience {
 
 /// Returns an agent that all nodes of a filter have, unless every node has it.
 pub(crate) fn required_agent(filter: &Filter) -> Option<Agent> {
-    let is_name =
-        |agent: &&String| !agent.starts_with('/') && !COMMON_AGENTS.contains(&agent.as_str());
+    let is_name = |agent: &&String| {
+        !agent.starts_with('/') && !Filter::COMMON_AGENTS.contains(&agent.as_str())
+    };
     filter.agent.iter().filter(is_name).find_map(|agent| agent.parse().ok())
 }

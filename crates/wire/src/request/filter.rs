@@ -34,6 +34,9 @@ pub struct FactFilter {
 }
 
 impl Filter {
+    /// The agents that every node has.
+    pub const COMMON_AGENTS: [&str; 2] = ["discovery", "rpcutil"];
+
     /// Returns true if the filter matches every node.
     pub fn is_empty(&self) -> bool {
         self.fact.is_empty()

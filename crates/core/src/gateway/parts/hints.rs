@@ -167,6 +167,7 @@ impl Hinting {
         } else {
             // Startup events are missed from here on.
             self.local.doubt();
+            self.audience.on_broker_down();
         }
         self.touch(now);
     }

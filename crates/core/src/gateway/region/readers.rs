@@ -29,9 +29,9 @@ impl Gateway {
         self.siblings.watches_connection_of(&self.me.gateway)
     }
 
-    /// Notes a published request. A gateway with monitors skips this, because they show the region's size.
+    /// Notes a published request. That is needless if a monitor has shown the region's size.
     pub(crate) fn note_audience(&mut self, request: &RequestBody) {
-        if !self.config.hints.monitors {
+        if !self.hints.has_reading(self.view()) {
             let messages = self.ledger.account().records().published(request.request.as_str());
             self.hints.note_audience(request, messages, self.now.mono);
         }

@@ -1,21 +1,19 @@
 //! Detects requests that many nodes may answer before this gateway knows them.
 //!
-//! Without monitors, a gateway learns of nodes from their answers. A discovery of all nodes shows them in
-//! time, with small answers. If the client has its nodes from elsewhere, the first answers may be a burst.
+//! Until a monitor was read, a gateway learns of nodes from their answers. A discovery of all nodes shows them
+//! in time, with small answers. If the client has its nodes from elsewhere, the first answers may be a burst.
 
 use std::time::Duration;
 
 use antiphon_wire::{Filter, Transport};
 
 use super::{Hinting, lookups::MANY_NODES};
-use crate::{RequestBody, Target};
+use crate::{RequestBody, Target, gateway::parts::view::FabricView};
 
 /// The time after a request in which a burst of its answers is expected.
 const ANSWER_TIME: Duration = Duration::from_secs(300);
 /// The time for which a discovery of all nodes counts as showing the size of their collective.
 const CENSUS_TIME: Duration = Duration::from_secs(3600);
-/// The agents that every node has.
-const BUILT_IN_AGENTS: [&str; 2] = ["discovery", "rpcutil"];
 
 /// The deadlines that follow from the discoveries and requests that this gateway has published.
 #[derive(Debug, Default)]
@@ -27,6 +25,13 @@ pub(super) struct Audience {
 }
 
 impl Hinting {
+    /// Returns true if this gateway or a sibling has read the region's nodes from a monitor.
+    pub(crate) fn has_reading(&self, view: FabricView<'_>) -> bool {
+        let advertised = view.adverts.hints().of_region(view.region());
+        let mut advertised = advertised.flat_map(|(_, hints)| hints.collectives());
+        !self.local.read_at().is_zero() || advertised.any(|(_, index)| !index.hints.read.is_zero())
+    }
+
     /// Notes messages of a request that are published here. `messages` includes its earlier ones.
     pub(crate) fn note_audience(&mut self, request: &RequestBody, messages: u64, now: Duration) {
         self.audience.on_published(request, messages, now);
@@ -39,6 +44,11 @@ impl Hinting {
 }
 
 impl Audience {
+    /// Forgets the last discovery, because the next server may have other nodes.
+    pub(super) fn on_broker_down(&mut self) {
+        self.census = None;
+    }
+
     fn on_published(&mut self, request: &RequestBody, messages: u64, now: Duration) {
         let may_be_many = match &request.target {
             Target::Broadcast { agent } if agent == "discovery" => {
@@ -71,7 +81,7 @@ fn selects_all(request: &RequestBody) -> bool {
 }
 
 fn matches_all(mut filter: Filter) -> bool {
-    filter.agent.retain(|agent| !BUILT_IN_AGENTS.contains(&agent.as_str()));
+    filter.agent.retain(|agent| !Filter::COMMON_AGENTS.contains(&agent.as_str()));
     filter.is_empty()
 }
 
@@ -128,7 +138,16 @@ mod tests {
     }
 
     #[test]
-    fn filter_matches_all_only_with_built_in_agents() {
+    fn census_ends_with_the_broker_connection() {
+        let census = Some(("mcollective".to_owned(), 2 * NOW));
+        let mut audience = Audience { census, ..Audience::default() };
+        audience.on_broker_down();
+        audience.on_published(&broadcast("rpcutil"), 1, NOW);
+        assert!(audience.may_be_many(NOW));
+    }
+
+    #[test]
+    fn filter_matches_all_only_with_common_agents() {
         let names = |name: &str| vec![name.to_owned()];
         assert!(matches_all(Filter { agent: names("rpcutil"), ..Filter::default() }));
         assert!(!matches_all(Filter { agent: names("puppet"), ..Filter::default() }));
