@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use antiphon_broker::Monitors;
 use antiphon_lab::wait;
 use antiphon_tests::{Caller, Fabric, Peer, echo, pong};
 use antiphon_wire::Transport;
 use bytes::Bytes;
-use tokio::time::Instant;
+use tokio::{net::TcpListener, time::Instant};
 
 /// The nodes that a request names. Their answers of 50 kB fill several connections of 8 MB.
 const NODES: usize = 300;
@@ -53,11 +54,17 @@ async fn a_burst_of_replies_arrives_whole() {
 
 /// Starts two regions without nodes and monitors. The broker of `us` holds 8 MB for a connection.
 async fn without_monitors() -> Fabric {
+    with_monitors("[]").await
+}
+
+/// Like [`without_monitors`], but the gateways have this value of `broker.monitors`.
+async fn with_monitors(urls: &str) -> Fabric {
     Fabric::up(|options| {
         options.regions = 2;
         options.gateways = 1;
         options.nodes = 0;
-        options.gateway_settings = toml::from_str("broker.monitors = []").expect("valid TOML");
+        options.gateway_settings =
+            toml::from_str(&format!("broker.monitors = {urls}")).expect("valid TOML");
         options.broker_extra = |region| {
             let pending = if region == "us" { "max_pending: 8MB\n" } else { "" };
             format!("{pending}ping_interval: \"2m\"\n")
@@ -97,6 +104,18 @@ async fn region_that_a_discovery_has_shown_to_be_small_gets_no_readers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn monitor_that_does_not_answer_counts_as_none() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let fabric = with_monitors(&format!("['http://{}']", silent.local_addr().unwrap())).await;
+
+    ask_by_name(&fabric).await;
+
+    let has_readers =
+        async || (fabric.metric("us", "antiphon_broker_readers", &[]).await == 8).then_some(());
+    assert!(wait::until(Duration::from_secs(30), has_readers).await.is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn first_burst_of_unknown_nodes_may_exceed_one_connection() {
     let fabric = without_monitors().await;
     let (mut client, mut node, answers) = ask_by_name(&fabric).await;
@@ -112,6 +131,48 @@ async fn first_burst_of_unknown_nodes_may_exceed_one_connection() {
 
     let answers = client.answers(NODES, Duration::from_secs(60)).await;
     assert_eq!(answers.len(), NODES, "{}", fabric.explain_loss(&mut client).await);
+}
+
+/// Counts the connections that subscribe to a subject at the broker of `us`.
+async fn subscribers(fabric: &Fabric, subject: &str) -> usize {
+    let urls = fabric.lab.region("us").unwrap().broker().monitors();
+    let monitors = Monitors::new(urls.iter().map(|url| url.parse().unwrap()).collect(), None);
+    let mut count = 0;
+    let reading = monitors.read(|subscriber| {
+        count += usize::from(subscriber.subjects.iter().any(|known| known == subject));
+    });
+    reading.await;
+    count
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn burst_that_loses_answers_loses_no_request_of_another_user() {
+    const PINGS: &str = "mcollective.broadcast.agent.discovery";
+    let fabric = without_monitors().await;
+    let mut other_user = Peer::connect(&fabric.lab, "us").await;
+    let mut far_node = Peer::connect(&fabric.lab, "eu").await;
+    far_node.subscribe(PINGS).await;
+    let (_client, mut node, answers) = ask_by_name(&fabric).await;
+    let subject = &answers[0].0;
+    let only_readers = async || (subscribers(&fabric, subject).await == 8).then_some(());
+    wait::until(Duration::from_secs(30), only_readers).await.expect("only readers take answers");
+
+    let gateway = fabric.lab.gateway("us-1").unwrap().process();
+    gateway.pause();
+    // This also exceeds the buffers of the sockets.
+    for (subject, answer) in answers.iter().cycle().take(10 * NODES) {
+        node.publish(subject, answer.clone()).await;
+    }
+    node.barrier().await;
+    other_user.publish(PINGS, Caller::new(&fabric.lab).ping(3).0).await;
+    other_user.barrier().await;
+    gateway.resume();
+
+    let request = far_node.message(Instant::now() + Duration::from_secs(30)).await;
+    assert!(request.is_some(), "{}", fabric.explain_loss(&mut far_node).await);
+    let has_lagged =
+        async || (fabric.metric("us", "antiphon_broker_lagged_total", &[]).await > 0).then_some(());
+    assert!(wait::until(Duration::from_secs(30), has_lagged).await.is_some(), "answers were lost");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -119,7 +119,7 @@ fn needs_spare(report: &Report) -> bool {
 fn broker(page: &mut Page, report: &Report) {
     let (view, counts) = (&report.core.broker, report.daemon.broker);
     page.single("broker_up", "1 while the broker connection is up", flag(view.up));
-    let help = "Further broker connections for the answers of a large region";
+    let help = "Further broker connections for bursts of answers";
     page.single("broker_readers", help, counts.readers.unwrap_or_default() as f64);
     let help = "Published messages that the broker has not confirmed yet";
     page.single("broker_unconfirmed_messages", help, view.unconfirmed as f64);

@@ -124,7 +124,7 @@ struct Broker<'a> {
     published_bytes: u64,
     /// The number of connections that it opened.
     connects: u64,
-    /// The number of further connections over which it reads the answers of a large region.
+    /// The number of further connections over which it reads bursts of answers.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("$comment" = "since 0.6.0"))]
     readers: Option<u64>,
