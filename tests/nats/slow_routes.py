@@ -26,7 +26,7 @@ REQUESTS_PER_SECOND = 200
 # The time that a server keeps its clients after it has announced its stop.
 GRACE_SECONDS = 5
 SERVERS = ["us1", "us2", "us3"]
-# The gateway of a large region reads answers over nine connections.
+# The gateway of a large region reads answers over further connections.
 IDLE_NODES = 32
 
 Copy = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]

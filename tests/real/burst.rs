@@ -154,7 +154,10 @@ async fn burst_that_loses_answers_loses_no_request_of_another_user() {
     far_node.subscribe(PINGS).await;
     let (_client, mut node, answers) = ask_by_name(&fabric).await;
     let subject = &answers[0].0;
-    let only_readers = async || (subscribers(&fabric, subject).await == 8).then_some(());
+    let only_readers = async || {
+        let readers = fabric.metric("us", "antiphon_broker_readers", &[]).await;
+        (readers == 8 && subscribers(&fabric, subject).await == 8).then_some(())
+    };
     wait::until(Duration::from_secs(30), only_readers).await.expect("only readers take answers");
 
     let gateway = fabric.lab.gateway("us-1").unwrap().process();

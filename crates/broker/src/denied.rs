@@ -26,6 +26,11 @@ impl Denied {
         self.now.insert(id) && !known
     }
 
+    /// Returns true if the server has denied a subscription, and not allowed it since.
+    pub(crate) fn contains(&self, id: SubscriptionId) -> bool {
+        self.now.contains(&id) || self.asked.contains(&id)
+    }
+
     /// Schedules unanswered retries again, because another connection with the same subscriptions
     /// took over.
     pub(crate) fn on_move(&mut self) {

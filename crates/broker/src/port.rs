@@ -44,8 +44,10 @@ pub enum BrokerCommand {
         /// The subscriptions. Unknown ones are ignored.
         ids: Vec<SubscriptionId>,
     },
-    /// Makes all suspended subscriptions again.
+    /// Makes suspended subscriptions again.
     Resume {
+        /// The subscriptions. Those that are not suspended are ignored.
+        ids: Vec<SubscriptionId>,
         /// Dropped when the server has confirmed them, or if there is no connection.
         receipt: Receipt,
     },
@@ -80,7 +82,7 @@ pub enum BrokerCommand {
     Close,
 }
 
-/// Tells the sender of a command that it is done, by being dropped.
+/// A token that is dropped when its command is done.
 #[derive(Clone, Debug)]
 pub struct Receipt {
     _open: mpsc::Sender<()>,
@@ -188,7 +190,8 @@ pub enum BrokerEvent {
         lost: Option<u64>,
     },
     /// One of the [`Readers`](crate::Readers) has lost its connection, and perhaps messages of the shared
-    /// subscriptions. The server may keep it in their groups until its own pings fail.
+    /// subscriptions. Their groups may have had no member until this event. The server may keep the
+    /// reader in them until its own pings fail.
     ReaderLost {
         /// The number of the reader, which is never reused.
         number: u64,

@@ -3,8 +3,9 @@
 //! A server reads many publishers at once, but has one writer and one `max_pending` for each connection.
 //! In a burst, it disconnects even a subscriber that reads as fast as it can.
 //!
-//! The main connection is in each group while there are no readers, so they may come and go without a gap.
-//! Their messages arrive among its events, and count against its budget. Readers never publish.
+//! The main connection stays in each group, unless readers [relieve](Readers::relieve_main) it. Either way,
+//! they come and go without a gap. Their messages arrive among its events, and count against its budget.
+//! Readers never publish.
 
 mod hold;
 mod pool;

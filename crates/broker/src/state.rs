@@ -110,8 +110,10 @@ impl AdapterState {
                     self.subscriptions.suspend(id);
                 }
             }
-            BrokerCommand::Resume { .. } => {
-                self.subscriptions.resume();
+            BrokerCommand::Resume { ids, .. } => {
+                for id in ids {
+                    self.subscriptions.resume(id);
+                }
             }
             BrokerCommand::Publish(crate::Publication { subject, .. })
             | BrokerCommand::Request { subject, .. } => self.report(BrokerEvent::PublishRefused {

@@ -60,16 +60,9 @@ impl Subscriptions {
         }
     }
 
-    /// Makes the suspended subscriptions live, and returns them.
-    pub(crate) fn resume(&mut self) -> Vec<(SubscriptionId, &Pattern)> {
-        let mut resumed = Vec::new();
-        for (id, subscription) in &mut self.0 {
-            if subscription.state == State::Suspended {
-                subscription.state = State::Live;
-                resumed.push((*id, &subscription.pattern));
-            }
-        }
-        resumed
+    /// Makes a subscription live again. Returns `None` if it is not suspended.
+    pub(crate) fn resume(&mut self, id: SubscriptionId) -> Option<&Pattern> {
+        self.change(id, State::Live).then(|| &self.0[&id].pattern)
     }
 
     /// Returns true if this subscription is being ended.
@@ -142,9 +135,10 @@ mod tests {
             assert!(subscriptions.suspend(id) && !subscriptions.suspend(id));
         }
         assert!(subscriptions.leave(leaves) && !subscriptions.suspend(leaves));
+        assert!(subscriptions.resume(leaves).is_none());
         assert_eq!(subscriptions.end_leaving(), [leaves]);
         assert_eq!(subscriptions.live().count(), 0);
-        assert_eq!(subscriptions.resume().len(), 1);
+        assert!(subscriptions.resume(stays).is_some() && subscriptions.resume(stays).is_none());
         assert_eq!(subscriptions.live().map(|(id, _)| id).collect::<Vec<_>>(), [stays]);
     }
 }

@@ -241,7 +241,7 @@ impl Session {
             }
             BrokerCommand::Unsubscribe { id } => self.leave(id, state),
             BrokerCommand::Suspend { ids } => self.suspend(ids, state),
-            BrokerCommand::Resume { receipt } => self.resume(receipt, state),
+            BrokerCommand::Resume { ids, receipt } => self.resume(ids, receipt, state),
             BrokerCommand::Publish(publication) => self.publish(publication, None, state),
             BrokerCommand::Request { subject, reply, payload } => {
                 let publication = Publication { subject, headers: Default::default(), payload };
@@ -276,15 +276,18 @@ impl Session {
 
     fn suspend(&mut self, ids: Vec<SubscriptionId>, state: &mut AdapterState) {
         for id in ids {
-            if state.subscriptions.suspend(id) {
+            // A denied subscription stays live, because only its retry reports that it is allowed.
+            if !state.denied.contains(id) && state.subscriptions.suspend(id) {
                 self.out.unsubscribe(id.0);
             }
         }
     }
 
-    fn resume(&mut self, receipt: Receipt, state: &mut AdapterState) {
-        for (id, pattern) in state.subscriptions.resume() {
-            self.subscribe(id, pattern);
+    fn resume(&mut self, ids: Vec<SubscriptionId>, receipt: Receipt, state: &mut AdapterState) {
+        for id in ids {
+            if let Some(pattern) = state.subscriptions.resume(id) {
+                self.subscribe(id, pattern);
+            }
         }
         self.receipts.push_back(receipt);
         self.ping(PendingPong::Resumed);

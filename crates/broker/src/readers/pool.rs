@@ -100,9 +100,11 @@ pub(super) struct Pool {
     /// The barrier that ends the [`Hold`]. Readers that are still logging in must pass it too.
     hold_barrier: Option<BarrierId>,
     relief: Relief,
-    /// The latest loss of a reader, while the groups may have no member. The caller distrusts what
-    /// precedes the report, so that must follow the gap.
+    /// The latest loss of a reader, while the groups may have no member. It is reported after the gap,
+    /// because the caller marks only the requests that precede the report.
     unreported: Option<BrokerEvent>,
+    /// [`Stats::connects`] when the main connection last changed.
+    connects: u64,
 }
 
 impl Pool {
@@ -113,6 +115,7 @@ impl Pool {
         // Single readers need not follow the server's limits, because they never publish.
         let limits_interval = adapter.config.limits_interval.take();
         Self {
+            connects: adapter.stats.connects(),
             adapter,
             is_open: false,
             presence: None,
@@ -140,7 +143,7 @@ impl Pool {
             tokio::select! {
                 order = orders.recv() => match order {
                     Some(order) => self.on_order(order),
-                    None => return self.relieve_main(Cover::Absent).await,
+                    None => return self.follow_cover(Cover::Absent).await,
                 },
                 moved = self.adapter.place.changed() => match moved {
                     Ok(()) => self.on_main_moved(),
@@ -159,7 +162,7 @@ impl Pool {
             self.adapter.stats.set_readers(self.staying().count());
             self.dial_missing();
             let cover = self.cover();
-            self.relieve_main(cover).await;
+            self.follow_cover(cover).await;
             self.unsubscribe_dismissed();
             if cover != Cover::Coming {
                 // The caller learns of a loss before a barrier passes without that reader.
@@ -203,10 +206,13 @@ impl Pool {
         }
     }
 
-    /// Handles that the main connection was lost or replaced. The readers may be dead without knowing it.
+    /// Handles the loss or replacement of the main connection. After a loss, the readers may be dead too.
     fn on_main_moved(&mut self) {
         self.paused_until = None;
-        self.confirm_all();
+        let before = std::mem::replace(&mut self.connects, self.adapter.stats.connects());
+        if before != self.connects || self.adapter.place.borrow().is_none() {
+            self.confirm_all();
+        }
     }
 
     fn on_dialled(
@@ -253,10 +259,12 @@ impl Pool {
             Report::NotRenewed(reason) if !reader.is_leaving() => self.on_failed(reason),
             Report::Refused(_) | Report::NotRenewed(_) => {}
             Report::Lost { reason, lagged } => {
-                self.readers.remove(&number);
-                if !lagged {
+                if lagged && !reader.is_leaving() {
+                    self.paused_until = None;
+                } else {
                     self.pause(REPLACE_AFTER);
                 }
+                self.readers.remove(&number);
                 self.report_loss().await;
                 self.unreported = Some(BrokerEvent::ReaderLost { number, reason, lagged });
             }
@@ -284,7 +292,7 @@ impl Pool {
         }
     }
 
-    async fn relieve_main(&mut self, cover: Cover) {
+    async fn follow_cover(&mut self, cover: Cover) {
         if let Some(command) = self.relief.follow(cover, self.shared.keys().copied())
             && let Some(commands) = self.adapter.commands.upgrade()
         {

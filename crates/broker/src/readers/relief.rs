@@ -2,13 +2,13 @@
 //! the server close that connection, so its publications and other subscriptions lose nothing.
 //!
 //! ```text
-//!   Reading ──covered──▶ Leaving ──propagated──▶ Away
-//!      ▲                  ▲   │ uncovered         │ uncovered
-//!      │          covered │   ▼                   │
-//!      └──propagated──── Returning ◀──────────────┘
+//!   Reading ───covered───▶ Leaving ──propagated──▶ Away
+//!      ▲ propagated           │ uncovered           │ uncovered
+//!      │                      ▼                     │
+//!   Returned ◀─confirmed── Returning ◀──────────────┘
 //! ```
 //!
-//! At each change, old and new members overlap for [`PROPAGATION`], as in a handover.
+//! New cover also interrupts a return. At each change, old and new members overlap for [`PROPAGATION`], as in a handover.
 
 use std::future::pending;
 
@@ -41,7 +41,7 @@ pub(super) enum Relief {
     /// It is still in the groups until this time.
     Leaving(Instant),
     Away,
-    /// It was told to subscribe again. The channel closes when the server has confirmed that.
+    /// It has the command to subscribe again. The channel closes when the server has confirmed that.
     Returning(mpsc::Receiver<()>),
     /// It is in the groups again, which all servers know from this time on.
     Returned(Instant),
@@ -62,7 +62,7 @@ impl Relief {
             (Self::Leaving(_) | Self::Away, Cover::Absent) => {
                 let (receipt, confirmed) = Receipt::new();
                 *self = Self::Returning(confirmed);
-                Some(BrokerCommand::Resume { receipt })
+                Some(BrokerCommand::Resume { ids: shared.collect(), receipt })
             }
             (Self::Leaving(at), _) if *at <= Instant::now() => {
                 *self = Self::Away;

@@ -246,8 +246,52 @@ async fn main_connection_that_reconnects_does_not_rely_on_silent_readers() {
     of_main.reset();
 
     members(&server, |found| found.difference(&readers).count() == 1).await;
-    let seen = client.until(|event| matches!(event, BrokerEvent::Connected(_))).await;
+    client.until(|event| matches!(event, BrokerEvent::Connected(_))).await;
+    let seen = client.barrier().await;
     assert!(!seen.others.iter().any(|event| event.starts_with("ReaderLost")), "{seen:?}");
+}
+
+#[tokio::test]
+async fn relieved_main_connection_does_not_return_to_a_group_that_is_left() {
+    let server = NatsServer::start("").await;
+    let inner = relay::delayed(server.port(), Duration::from_millis(300)).await;
+    let outer = relay::delayed(server.port(), Duration::ZERO).await;
+    let (mut client, id) = member(config(&[relay::url(&outer)])).await;
+    // Only the readers pass the inner relay.
+    outer.set_target(inner.address());
+    let readers = relieve(&mut client, &server).await;
+
+    assert!(client.broker.readers.unsubscribe(id).is_none());
+    client.broker.readers.close();
+
+    members(&server, |found| {
+        assert!(found.is_subset(&readers));
+        found.is_empty()
+    })
+    .await;
+    let seen = client.until(|event| matches!(event, BrokerEvent::Unsubscribed { .. })).await;
+    assert_eq!(seen.others.len(), 1, "{seen:?}");
+}
+
+#[tokio::test]
+async fn renewal_keeps_the_main_connection_relieved() {
+    let pki = Pki::new();
+    let server = NatsServer::start(&pki.server_section("localhost")).await;
+    let mut publisher =
+        Client::connect(with_tls(&server, TlsOptions::fixed(pki.client("node")))).await;
+    let (renew, renewed) = watch::channel(pki.client("gw"));
+    let (mut client, _) = member(with_tls(&server, TlsOptions::renewed(renewed))).await;
+    let before = relieve(&mut client, &server).await;
+    let stats = client.broker.stats.clone();
+
+    renew.send(pki.client("gw")).unwrap();
+
+    let replaced = async {
+        until(|| stats.handovers() == 1).await;
+        members(&server, |found| found.is_disjoint(&before)).await;
+    };
+    assert_lossless(&mut publisher, &mut client, replaced).await;
+    assert_eq!(members(&server, |_| true).await.len(), MEMBERS - 1);
 }
 
 #[tokio::test]
