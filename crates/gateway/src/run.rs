@@ -3,10 +3,13 @@
 mod supervisor;
 
 use std::{
+    env,
     io::{self, Write as _},
+    num::NonZero,
     path::Path,
     pin::pin,
     process::ExitCode,
+    thread,
     time::Duration,
 };
 
@@ -36,6 +39,9 @@ use crate::{
 const READY_AFTER: Duration = Duration::from_secs(20);
 /// Time for which a start may go on after a signal to stop.
 const HUNG_START: Duration = Duration::from_secs(10);
+/// The least number of threads for tasks. With one, reading the broker would wait for all other work, and a
+/// gateway with a CPU quota of 1.5 processors could use only one.
+const WORKER_THREADS_MIN: usize = 2;
 /// Limit for threads that do blocking work, such as writing files and verifying signatures.
 /// Further work waits. Each thread keeps memory of its own.
 const BLOCKING_THREADS_MAX: usize = 64;
@@ -82,12 +88,7 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
     if let Some(file) = policy.file.as_ref().filter(|_| policy.policy == Policy::default()) {
         tracing::warn!(file = %file.display(), "the policy file allows all messages");
     }
-    let runtime = runtime::Builder::new_multi_thread()
-        .enable_all()
-        .max_blocking_threads(BLOCKING_THREADS_MAX)
-        .thread_keep_alive(BLOCKING_THREAD_KEPT)
-        .build();
-    let ended = match runtime {
+    let ended = match build_runtime() {
         Ok(runtime) => {
             let ended = runtime.block_on(drive(config));
             // Dropping the runtime would wait for a hung disk without a limit.
@@ -108,6 +109,20 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
             if is_damaged { Exit::Usage.into() } else { Exit::Problem.into() }
         }
     }
+}
+
+fn build_runtime() -> io::Result<runtime::Runtime> {
+    let mut builder = runtime::Builder::new_multi_thread();
+    // tokio follows this variable only if no number is set.
+    if env::var_os("TOKIO_WORKER_THREADS").is_none() {
+        let processors = thread::available_parallelism().map_or(1, NonZero::get);
+        builder.worker_threads(processors.max(WORKER_THREADS_MIN));
+    }
+    builder
+        .enable_all()
+        .max_blocking_threads(BLOCKING_THREADS_MAX)
+        .thread_keep_alive(BLOCKING_THREAD_KEPT)
+        .build()
 }
 
 async fn drive(config: Config) -> anyhow::Result<()> {
