@@ -62,7 +62,8 @@ impl Subscriptions {
 
     /// Makes a subscription live again. Returns `None` if it is not suspended.
     pub(crate) fn resume(&mut self, id: SubscriptionId) -> Option<&Pattern> {
-        self.change(id, State::Live).then(|| &self.0[&id].pattern)
+        let is_resumed = self.change(id, State::Live);
+        self.0.get(&id).filter(|_| is_resumed).map(|subscription| &subscription.pattern)
     }
 
     /// Returns true if this subscription is being ended.
