@@ -131,6 +131,8 @@ async fn serve(
                 BrokerCommand::Close => BrokerEvent::Closed,
                 BrokerCommand::Publish(_)
                 | BrokerCommand::Request { .. }
+                | BrokerCommand::Suspend { .. }
+                | BrokerCommand::Resume { .. }
                 | BrokerCommand::Subscribe { .. } => continue,
             };
             if facts.send(fact).await.is_err() {
