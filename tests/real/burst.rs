@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use antiphon_broker::Monitors;
-use antiphon_lab::wait;
+use antiphon_lab::{http, wait};
 use antiphon_tests::{Caller, Fabric, Peer, echo, pong};
 use antiphon_wire::Transport;
 use bytes::Bytes;
+use serde_json::Value;
 use tokio::{net::TcpListener, time::Instant};
 
 /// The nodes that a request names. Their answers of 50 kB fill several connections of 8 MB.
@@ -145,6 +146,14 @@ async fn subscribers(fabric: &Fabric, subject: &str) -> usize {
     count
 }
 
+/// Returns the number of connections that the broker of `us` has closed because they were behind.
+async fn slow_consumers(fabric: &Fabric) -> u64 {
+    let url = &fabric.lab.region("us").unwrap().broker().monitors()[0];
+    let address = url.replace("http://localhost", "127.0.0.1").parse().unwrap();
+    let page = http::get(address, "/varz").await.expect("the monitor answers").body;
+    serde_json::from_str::<Value>(&page).unwrap()["slow_consumers"].as_u64().unwrap()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn burst_that_loses_answers_loses_no_request_of_another_user() {
     const PINGS: &str = "mcollective.broadcast.agent.discovery";
@@ -162,20 +171,20 @@ async fn burst_that_loses_answers_loses_no_request_of_another_user() {
 
     let gateway = fabric.lab.gateway("us-1").unwrap().process();
     gateway.pause();
-    // This also exceeds the buffers of the sockets.
-    for (subject, answer) in answers.iter().cycle().take(10 * NODES) {
-        node.publish(subject, answer.clone()).await;
+    // The answers are large, because the broker pauses their sender for each.
+    let answer = Bytes::from(vec![b'x'; 900_000]);
+    while slow_consumers(&fabric).await < 8 {
+        for _ in 0..20 {
+            node.publish(subject, answer.clone()).await;
+        }
+        node.barrier().await;
     }
-    node.barrier().await;
     other_user.publish(PINGS, Caller::new(&fabric.lab).ping(3).0).await;
     other_user.barrier().await;
     gateway.resume();
 
     let request = far_node.message(Instant::now() + Duration::from_secs(30)).await;
     assert!(request.is_some(), "{}", fabric.explain_loss(&mut far_node).await);
-    let has_lagged =
-        async || (fabric.metric("us", "antiphon_broker_lagged_total", &[]).await > 0).then_some(());
-    assert!(wait::until(Duration::from_secs(30), has_lagged).await.is_some(), "answers were lost");
 }
 
 #[tokio::test(flavor = "multi_thread")]
