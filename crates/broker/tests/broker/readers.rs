@@ -79,6 +79,13 @@ async fn relieve(client: &mut Client, server: &NatsServer) -> BTreeSet<u64> {
     members(server, |found| found.len() == MEMBERS - 1 && found.is_disjoint(&main)).await
 }
 
+/// Asserts that the group has a member, by a message that is the only one to arrive.
+async fn assert_served(publisher: &mut Client, client: &mut Client) {
+    publisher.publish(SUBJECT, "after").await;
+    publisher.barrier().await;
+    assert_eq!(barrier_of_all(client).await.payloads, ["after"]);
+}
+
 async fn barrier_of_all(client: &mut Client) -> Seen {
     assert!(client.broker.readers.barrier(BarrierId(0)).is_none());
     let mut seen = client.until(|event| matches!(event, BrokerEvent::BarrierPassed { .. })).await;
@@ -199,9 +206,7 @@ async fn burst_that_closes_all_readers_spares_the_main_connection() {
     assert_eq!(seen.others.len(), MEMBERS - 1, "{:?}", seen.others);
     assert!(seen.others.iter().all(|event| event.starts_with("ReaderLost")), "{:?}", seen.others);
     // The last report follows the gap.
-    publisher.publish(SUBJECT, "after").await;
-    publisher.barrier().await;
-    assert_eq!(barrier_of_all(&mut client).await.payloads, ["after"]);
+    assert_served(&mut publisher, &mut client).await;
 }
 
 #[tokio::test]
@@ -225,9 +230,7 @@ async fn main_connection_returns_before_the_loss_of_its_last_reader_is_reported(
     client.barrier().await;
     assert_eq!(members(&server, |_| true).await.difference(&readers).count(), 1);
     members(&server, |found| found.is_disjoint(&readers)).await;
-    publisher.publish(SUBJECT, "after").await;
-    publisher.barrier().await;
-    assert_eq!(barrier_of_all(&mut client).await.payloads, ["after"]);
+    assert_served(&mut publisher, &mut client).await;
 }
 
 #[tokio::test]
