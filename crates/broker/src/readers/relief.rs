@@ -22,7 +22,7 @@ use crate::{
     port::{BrokerCommand, Receipt, SubscriptionId},
 };
 
-/// How far the readers serve the shared subscriptions.
+/// The state of the shared subscriptions on the readers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cover {
     /// The server has confirmed them for at least one reader.
