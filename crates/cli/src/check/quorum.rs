@@ -1,6 +1,9 @@
 //! Checks of the number of regions and gateways, and of whether the gateways agree about them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_admin::{Report, usable_gateways};
 use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
@@ -11,10 +14,12 @@ use super::{
 };
 use crate::{output::human, resource::Total, source::absence};
 
-/// Most versions by which an advert may be outdated without a warning. Each change of an advert
-/// increments its version and reaches all gateways within seconds, and the reports are not taken at
-/// the same moment.
+/// Most versions by which an advert may be outdated without a warning. All adverts of a gateway
+/// share one counter, so a single change can skip more.
 const VERSIONS_BEHIND_MAX: u64 = 5;
+/// Age from which every report must show an advert. It reaches all gateways within seconds, but the
+/// reports are not taken at the same moment.
+const ADVERT_SPREADS_WITHIN: Duration = Duration::from_secs(30);
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -278,7 +283,8 @@ fn stale_adverts(evidence: &Evidence) -> Outcome {
     }
     let own = evidence.by_gateway().into_iter().filter_map(|(gateway, report)| {
         let member = report.core.gateways.iter().find(|member| member.gateway == *gateway)?;
-        Some((gateway, member.advert?))
+        let has_spread = report.core.advert_age.is_none_or(|age| age >= ADVERT_SPREADS_WITHIN);
+        has_spread.then_some((gateway, member.advert?))
     });
     let own = &own.collect::<BTreeMap<_, _>>();
     let findings = evidence.reports().flat_map(|report| {

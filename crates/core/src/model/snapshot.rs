@@ -35,6 +35,9 @@ pub struct Snapshot {
     pub links: Vec<LinkView>,
     /// All known gateways, including this one.
     pub gateways: Vec<MemberView>,
+    /// The time since this gateway has made the advert of its entry in `gateways`; `None` in reports of 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advert_age: Option<Duration>,
     /// All known regions, including ours.
     pub regions: Vec<RegionView>,
     /// The patterns for spokes: those of the configuration at a hub, those of its hubs at a spoke.

@@ -97,6 +97,21 @@ fn drops_before_the_first_link_of_a_region_are_no_loss() {
     }
 }
 
+#[test]
+fn advert_that_is_made_between_two_reports_is_not_outdated() {
+    for (age, findings) in [(1, 0), (60, 5)] {
+        let mut evidence = good::evidence();
+        let core = &mut first(&mut evidence).core;
+        let own = core.gateways.iter_mut().find(|member| member.gateway == core.gateway).unwrap();
+        own.advert.as_mut().unwrap().version += 10;
+        core.advert_age = Some(Duration::from_secs(age));
+
+        let answers = check::run(&evidence);
+
+        assert_eq!(answer_of(&answers, "MEMB-015").outcome.findings.len(), findings);
+    }
+}
+
 /// Returns the first finding of a check, with its own advice.
 fn line(evidence: &Evidence, code: &str) -> String {
     let answers = check::run(evidence);

@@ -206,6 +206,11 @@ impl Adverts {
         self.advertised.contains_key(&kind)
     }
 
+    /// Returns the time since this gateway has last advertised something of this kind.
+    pub(crate) fn age(&self, kind: AdvertKind, now: Duration) -> Option<Duration> {
+        self.advertised.get(&kind).map(|(_, at)| now.saturating_sub(*at))
+    }
+
     /// Advertises the contents that have changed, and refreshes the unchanged ones that need it.
     pub(crate) fn advertise(&mut self, contents: Vec<AdvertContent>, now: Now) -> Vec<Action> {
         let mut actions = Vec::new();
