@@ -17,9 +17,8 @@ use crate::{output::human, resource::Total, source::absence};
 /// Most versions by which an advert may be outdated without a warning. All adverts of a gateway
 /// share one counter, so a single change can skip more.
 const VERSIONS_BEHIND_MAX: u64 = 5;
-/// Age from which every report must show an advert. It reaches all gateways within seconds, but the
-/// reports are not taken at the same moment.
-const ADVERT_SPREADS_WITHIN: Duration = Duration::from_secs(30);
+/// The time in which an advert reaches all gateways.
+const ADVERT_TRAVEL: Duration = Duration::from_secs(10);
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -281,17 +280,21 @@ fn stale_adverts(evidence: &Evidence) -> Outcome {
     if evidence.asked.len() < 2 {
         return Outcome::inapplicable("a single gateway was asked");
     }
+    // A report may have been taken before the advert in another one was made.
+    let slowest = evidence.asked.iter().filter_map(|asked| asked.took).max().unwrap_or_default();
+    let spread = ADVERT_TRAVEL + slowest;
     let own = evidence.by_gateway().into_iter().filter_map(|(gateway, report)| {
         let member = report.core.gateways.iter().find(|member| member.gateway == *gateway)?;
-        let has_spread = report.core.advert_age.is_none_or(|age| age >= ADVERT_SPREADS_WITHIN);
-        has_spread.then_some((gateway, member.advert?))
+        let has_spread = report.core.advert_age.is_none_or(|age| age >= spread);
+        Some((gateway, (member.advert?, has_spread)))
     });
     let own = &own.collect::<BTreeMap<_, _>>();
     let findings = evidence.reports().flat_map(|report| {
         report.core.gateways.iter().filter_map(move |member| {
-            let (held, newest) = (member.advert?, own.get(&member.gateway)?);
+            let (held, (newest, has_spread)) = (member.advert?, own.get(&member.gateway)?);
             let old_life = held.incarnation < newest.incarnation;
-            let behind = held.incarnation == newest.incarnation
+            let behind = *has_spread
+                && held.incarnation == newest.incarnation
                 && newest.version.saturating_sub(held.version) > VERSIONS_BEHIND_MAX;
             let what =
                 if old_life { "from before its restart" } else { "that is many versions old" };

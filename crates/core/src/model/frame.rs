@@ -272,6 +272,11 @@ impl ReplyBody {
 }
 
 impl Target {
+    /// Returns true if the request searches for nodes.
+    pub(crate) fn is_discovery(&self) -> bool {
+        matches!(self, Self::Broadcast { agent } if agent == "discovery")
+    }
+
     /// Returns the subject, as text for people.
     pub(crate) fn describe(&self, collective: &str) -> String {
         match self {

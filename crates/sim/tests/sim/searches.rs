@@ -50,6 +50,31 @@ fn metered_site_that_one_gateway_of_the_hub_hears_is_not_away() {
 }
 
 #[test]
+fn search_names_a_split_from_its_first_moment() {
+    let cut = "{ at = '20s', for = '25s', black_hole = ['us-1', 'us-2'] },";
+    for (apart, nodes, other_fault) in
+        [("us-1", 0, ""), ("us-2", 0, ""), ("us-1", 1, ""), ("us-2", 1, ""), ("us-1", 1, cut)]
+    {
+        let split = format!("region = 'us', gateways = ['{apart}'], nodes = {nodes}");
+        let text = format!(
+            "about = ''\nseeds = [1]\nrun_for = '50s'\n\
+             regions = {{ eu = {{ nodes = 1 }}, us = {{ nodes = 2 }} }}\n\
+             traffic = [{{ from = 'eu', search = 'pattern', every = '3s', start = '15s', until = '35s' }}]\n\
+             step = [{other_fault} {{ at = '20s', for = '25s', split = {{ {split} }} }}]"
+        );
+        let plan = Scenario::parse("split", &text).unwrap().plan("split", &text).unwrap();
+
+        let world = world_at(&plan, 1, gateway, Duration::from_secs(45));
+
+        let searches = world.watch().searches();
+        assert!(searches.len() >= 6 && searches[0].is_success());
+        for search in searches.iter().filter(|search| search.period.start.as_secs() >= 20) {
+            assert!(search.names("us"), "{split} {other_fault}: {search:?}");
+        }
+    }
+}
+
+#[test]
 fn observer_does_not_hide_that_the_other_gateways_are_dead() {
     let text = "about = ''\nseeds = [1]\nrun_for = '40s'\n\
         regions = { eu = { gateways = 1 }, us = { gateways = 1 } }\n\

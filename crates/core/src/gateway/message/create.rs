@@ -7,7 +7,7 @@ use antiphon_wire::Collective;
 
 use crate::{
     Body, DropReason, EndToEnd, Frame, Gateway, GatewayId, Hop, RegionId, RequestBody, TallyKey,
-    Target, UnitId, UnitKind,
+    UnitId, UnitKind,
     delivery::{queued::Queued, records::RecordId, request_batches::CopyId},
     gateway::{message::read::IncomingRequest, parts::ledger::drops::Undelivered, view},
     model::hash,
@@ -63,7 +63,7 @@ impl Gateway {
     pub(crate) fn send_request(&mut self, request: OutgoingRequest, region: RegionId) {
         let OutgoingRequest { collective, ttl, since, record, body, kept } = request;
         // Other requests name their nodes, so their client notices a missing answer itself.
-        if matches!(&body.target, Target::Broadcast { agent } if agent == "discovery") {
+        if body.target.is_discovery() {
             self.counting.note_discovery(&body, &region, view!(self));
             self.ping_return_paths(&region);
         }

@@ -98,6 +98,9 @@ impl Gateway {
         let units = subjects.map(|subject| Ok((subject?, edited.clone()))).collect();
         self.publish(end, &mark, units);
         self.note_audience(request);
+        if request.target.is_discovery() {
+            self.siblings.on_discovery(self.now.mono);
+        }
     }
 
     /// Publishes the replies of a frame.

@@ -3,11 +3,12 @@
 //! The gateway keeps [`records`] of them.
 //! Their [`beacons`] show who they are, and which [`joins`] exist. Silence shows that one of their
 //! [`connections`] is dead, or that the region has two [`clusters`]. The gateway advertises these
-//! [`troubles`].
+//! [`troubles`]. Pings show that its [`discoveries`] have got to their servers.
 
 mod beacons;
 mod clusters;
 mod connections;
+mod discoveries;
 pub(crate) mod joins;
 mod records;
 pub(crate) mod troubles;
@@ -78,6 +79,9 @@ impl Siblings {
         if self.take_beacon(beacon.clone(), view.config, view.now) {
             if is_sibling {
                 self.on_beacon_of_sibling(&beacon, view.config, view.now.mono);
+                if self.needs_trial_ping(&beacon.gateway) {
+                    actions.push(Action::PingOnBroker { gateway: beacon.gateway });
+                }
             }
             return Some(if is_new_stranger {
                 BeaconChange::Regions

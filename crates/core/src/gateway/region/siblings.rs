@@ -57,6 +57,9 @@ impl Gateway {
             self.adverts.wake();
         }
         self.counting.set_siblings(news.members, self.now.mono);
+        if news.may_be_split {
+            self.counting.on_possible_split(self.now.mono);
+        }
         if news.has_broken {
             self.on_connection_broken();
         }

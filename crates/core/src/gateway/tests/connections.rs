@@ -14,6 +14,7 @@ fn with_sibling() -> Bench {
     bench.handle(Event::BrokerPing(BrokerPing::NoSubscriber("eu-1".parse().unwrap())));
     bench.link("eu-2", "eu");
     bench.handle(Event::BeaconHeard(testing::beacon("eu", "eu-2", at(0).unix)));
+    bench.handle(Event::BrokerPing(BrokerPing::Answered(sibling())));
     bench
 }
 

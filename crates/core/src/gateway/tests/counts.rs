@@ -1,5 +1,7 @@
 //! The count of the replies to a discovery, at both ends.
 
+use std::collections::BTreeSet;
+
 use antiphon_wire::reach::{
     Attendance, ConfirmedServers, Count, NamesQuery, NamesQuestion, ReachQuestion, Scope, Senders,
     Share, Tally,
@@ -8,7 +10,8 @@ use antiphon_wire::reach::{
 use super::reach::{discover, from_peer, question};
 use super::*;
 use crate::{
-    AttendanceReport, CountBody, CountMessage, CountQuery, CountReport, NamesRoute, Release,
+    AttendanceReport, BrokerPing, CountBody, CountMessage, CountQuery, CountReport, NamesRoute,
+    Release,
     model::policy::{NodeNames, Policy},
 };
 
@@ -82,6 +85,70 @@ fn report_admits_a_broken_connection() {
     assert!(
         matches!(&reports[..], [CountBody::Report(report)] if report.unbroken_for.as_secs() == 1)
     );
+}
+
+fn ping_of_sibling() -> Action {
+    Action::PingOnBroker { gateway: "eu-2".parse().unwrap() }
+}
+
+fn hear_sibling(bench: &mut Bench) -> Vec<Action> {
+    bench.handle(Event::BeaconHeard(testing::beacon("eu", "eu-2", bench.now().unix)))
+}
+
+/// Ends the ping of `eu-2` with this result, and returns the reports that follow.
+fn end_ping(bench: &mut Bench, result: fn(GatewayId) -> BrokerPing) -> Vec<CountBody> {
+    let actions = bench.handle(Event::BrokerPing(result("eu-2".parse().unwrap())));
+    sent(&bench.pass(&actions))
+}
+
+/// Returns `eu-1` when the count of a discovery is due, after a first ping of `eu-2` with this result.
+/// Also returns true if a further ping has followed the discovery, and the reports so far.
+fn with_count_due(result: fn(GatewayId) -> BrokerPing) -> (Bench, bool, Vec<CountBody>) {
+    let mut bench = Bench::new();
+    bench.handle(Event::BrokerPing(BrokerPing::Subscribed));
+    assert!(hear_sibling(&mut bench).contains(&ping_of_sibling()));
+    end_ping(&mut bench, result);
+    bench.wait(1);
+
+    let mut actions = bench.frame(0, request_frame(1, broadcast(), None));
+    actions.extend(bench.handle(Event::Tick));
+    bench.pass(&actions);
+    order(&mut bench, ADDRESS);
+    let due = bench.wait(1);
+    let reports = sent(&bench.pass(&due));
+    (bench, actions.contains(&ping_of_sibling()), reports)
+}
+
+#[test]
+fn report_waits_without_an_alarm_until_a_busy_sibling_answers_the_ping_after_a_discovery() {
+    let (mut bench, is_pinged, reports) = with_count_due(BrokerPing::Answered);
+    assert_eq!((is_pinged, reports), (true, vec![]));
+    for _ in 0..2 {
+        assert_eq!(end_ping(&mut bench, BrokerPing::Handled), []);
+        bench.wait(1);
+    }
+    assert_eq!(bench.gateway.siblings.own_troubles().lost_gateways, BTreeSet::new());
+
+    let reports = end_ping(&mut bench, BrokerPing::Answered);
+
+    assert!(matches!(&reports[..], [CountBody::Report(it)] if it.unbroken_for.as_secs() > 10));
+}
+
+#[test]
+fn report_with_a_gap_follows_a_ping_that_finds_no_sibling() {
+    let (mut bench, ..) = with_count_due(BrokerPing::Answered);
+    let reports = end_ping(&mut bench, BrokerPing::NoSubscriber);
+    assert!(matches!(&reports[..], [CountBody::Report(it)] if it.unbroken_for.is_zero()));
+}
+
+#[test]
+fn report_does_not_wait_for_pings_that_the_broker_denies() {
+    let (_, is_pinged, reports) = with_count_due(BrokerPing::NoSubscriber);
+    assert_eq!((is_pinged, reports.len()), (false, 1));
+
+    let (mut denied_later, ..) = with_count_due(BrokerPing::Answered);
+    let actions = hear_sibling(&mut denied_later);
+    assert_eq!(sent(&denied_later.pass(&actions)).len(), 1);
 }
 
 #[test]

@@ -302,3 +302,17 @@ fn a_cost_is_the_shortest_round_trip_of_a_period() {
     assert!(longer[..changed].iter().all(|cost| *cost == 40));
     assert!(longer[changed..].iter().all(|cost| *cost == 90));
 }
+
+#[test]
+fn snapshot_has_the_time_since_the_last_change_of_the_topology() {
+    let age = |bench: &Bench| bench.gateway.snapshot(bench.now()).advert_age.unwrap().as_secs();
+    let mut bench = Bench::new();
+    bench.wait(1);
+    let before = age(&bench);
+    bench.wait(1);
+    assert_eq!(age(&bench), before + 1);
+
+    bench.handle(Event::BrokerDown);
+
+    assert_eq!(age(&bench), 0);
+}

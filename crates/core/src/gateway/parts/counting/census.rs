@@ -1,7 +1,7 @@
 //! The count of one discovery in one region: when it is due, and whether the reports leave a gap.
 //!
-//! There is no gap if the queue group always had a member, none of its connections broke, and each
-//! gateway that a report names as a member has reported too.
+//! There is no gap if the queue group always had a member, none of its connections broke, the cluster
+//! was not split between its members, and each gateway that a report names as a member has reported too.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -246,6 +246,11 @@ impl Reports<'_> {
 
     /// Returns the reason if no further report can complete the count.
     fn gap(&self, reachable: &Reachable) -> Option<String> {
+        if let Some((one, other)) = self.separated_members() {
+            return Some(format!(
+                "its gateways {one} and {other} do not hear each other on its broker"
+            ));
+        }
         for Received { gateway, arrived, report, .. } in &self.0 {
             if report.remembered_for < *arrived {
                 return Some(format!("its gateway {gateway} has not kept its count of answers"));
@@ -262,6 +267,20 @@ impl Reports<'_> {
             is_replaced || (sibling.absent_for.is_some() && !reachable.contains(&sibling.gateway))
         })?;
         Some(format!("its gateway {} has gone without reporting its answers", gone.gateway))
+    }
+
+    /// Returns two gateways that were in the group throughout, while each takes the other for gone. Without
+    /// a link between them, neither can tell a split from the death of its sibling.
+    fn separated_members(&self) -> Option<(&GatewayId, &GatewayId)> {
+        let members = self.0.iter().filter(|received| {
+            received.report.member_for >= received.arrived && !received.report.has_left
+        });
+        members.clone().find_map(|one| {
+            let other = members.clone().find(|other| {
+                other.gateway > one.gateway && !one.hears(other) && !other.hears(one)
+            })?;
+            Some((&one.gateway, &other.gateway))
+        })
     }
 
     /// Returns true if a gateway was in the group from the start, and has either stayed or handed over
@@ -284,6 +303,11 @@ impl Reports<'_> {
 }
 
 impl Received {
+    fn hears(&self, other: &Self) -> bool {
+        let mut siblings = self.report.siblings.iter();
+        siblings.any(|sibling| sibling.gateway == other.gateway && sibling.absent_for.is_none())
+    }
+
     fn is_of(&self, sibling: &CountedSibling) -> bool {
         self.gateway == sibling.gateway
             && sibling.incarnation.is_none_or(|known| known == self.report.incarnation)

@@ -17,7 +17,7 @@ pub(crate) struct Group {
     /// The time at which this gateway joined. It stays during a drain.
     joined: Option<Duration>,
     has_left: bool,
-    /// The last time that a connection in the group has ended in disorder.
+    /// The last time that a connection in the group has ended in disorder, or a split was possible.
     broken: Option<Duration>,
     /// The time at which each sibling left, if it has. Limit: [`COUNTED_SIBLINGS_MAX`]; beyond it,
     /// the first to have left is forgotten.

@@ -1,7 +1,8 @@
 //! The counts that other gateways have ordered from this one.
 //!
 //! A count that is due waits for a barrier. That proves that the broker connection is alive, and that
-//! no earlier reply is still waiting in the broker or in the intake.
+//! no earlier reply is still waiting in the broker or in the intake. Before that, it waits until the
+//! earlier discoveries are proven to have got to the servers of the siblings.
 
 use std::{mem, time::Duration};
 
@@ -30,6 +31,8 @@ pub(super) struct Query {
 #[derive(Debug, Default)]
 pub(crate) struct Queries {
     scheduled: ExpiringMap<ReplyKey, Query>,
+    /// The time of the first discovery without that proof. Queries that are due later stay scheduled.
+    held_from: Option<Duration>,
     /// The queries that wait for the next barrier.
     due: Vec<Query>,
     /// The queries that wait for `barrier`.
@@ -54,11 +57,14 @@ impl Queries {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        self.scheduled.next_deadline()
+        self.scheduled.next_deadline().filter(|due| self.held_from.is_none_or(|from| *due < from))
     }
 
-    pub(super) fn advance(&mut self, now: Duration) {
-        while let Some(query) = self.scheduled.pop_expired(now) {
+    pub(super) fn advance(&mut self, held_from: Option<Duration>, now: Duration) {
+        self.held_from = held_from;
+        while self.next_deadline().is_some()
+            && let Some(query) = self.scheduled.pop_expired(now)
+        {
             self.due.push(query);
         }
     }

@@ -71,7 +71,7 @@ impl Counting {
             group.on_left();
             reports.extend(queries.all().cloned());
         }
-        queries.advance(now);
+        queries.advance(siblings.first_unproven_discovery().filter(|_| broker.is_up()), now);
         if !broker.is_up() {
             reports.extend(queries.take_due());
         }
@@ -125,6 +125,11 @@ impl Counting {
     }
 
     pub(crate) fn on_connection_broken(&mut self, now: Duration) {
+        self.group.on_broken(now);
+    }
+
+    /// Fails the current counts, so that clients repeat their discoveries.
+    pub(crate) fn on_possible_split(&mut self, now: Duration) {
         self.group.on_broken(now);
     }
 

@@ -51,7 +51,7 @@ impl Audience {
 
     fn on_published(&mut self, request: &RequestBody, messages: u64, now: Duration) {
         let may_be_many = match &request.target {
-            Target::Broadcast { agent } if agent == "discovery" => {
+            target if target.is_discovery() => {
                 if selects_all(request) {
                     self.census = Some((request.collective.clone(), now + CENSUS_TIME));
                 }

@@ -5,17 +5,17 @@
 //! or the broker reports that it has no such subscriber, or a dead connection swallows the ping. After
 //! it has connected, a gateway looks for its own earlier connection in the same way.
 //!
-//! No ping is sent while beacons arrive and links work.
+//! While beacons arrive and links work, only [`super::discoveries`] sends pings.
 
 use std::{collections::BTreeSet, time::Duration};
 
-use super::Siblings;
+use super::{Siblings, discoveries::Unproven};
 use crate::{BrokerPing, BrokerTroubles, Config, GatewayId, Incarnation, gateway::task::Task};
 
 /// The interval between pings to a gateway that has not answered.
-const PING_INTERVAL: Duration = Duration::from_millis(250);
+pub(super) const PING_INTERVAL: Duration = Duration::from_millis(250);
 /// The time without an answer after which a gateway is lost.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time for which the servers of a cluster may lack the subscriptions of a new connection.
 const SPLIT_AFTER: Duration = Duration::from_secs(2);
 /// The longest time for which a broker with default settings holds a dead connection.
@@ -28,7 +28,7 @@ pub(super) struct Pings {
     /// [`crate::Limits::gateways_max`].
     unproven: BTreeSet<GatewayId>,
     /// True once the driver has subscribed to pings on the current connection.
-    can_ping: bool,
+    pub(super) can_ping: bool,
     /// The task that reviews the connections. Depends on beacons, pings, links and adverts.
     pub(super) task: Task,
 }
@@ -54,6 +54,8 @@ pub(crate) struct Review {
     pub(crate) troubles: BrokerTroubles,
     /// True if a connection in the queue groups has just ended in disorder.
     pub(crate) has_broken: bool,
+    /// True if a split of the cluster may have separated us from a sibling since the last review.
+    pub(crate) may_be_split: bool,
     /// The gateways that may be in the queue groups, each with the incarnation in its last beacon.
     pub(crate) members: Vec<(GatewayId, Option<Incarnation>)>,
 }
@@ -75,6 +77,9 @@ pub(super) struct Watched {
     /// True if the broker has found no subscriber for the ping that it is handling.
     is_ping_refused: bool,
     next_ping: Duration,
+    /// True if the broker did not have its connection at the last review.
+    was_absent: bool,
+    pub(super) discoveries: Unproven,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -211,6 +216,7 @@ impl Siblings {
             watched.on_heard(now);
             watched.joined = None;
             watched.incarnation = None;
+            watched.discoveries = Unproven::default();
         }
         self.pings.task.wake();
     }
@@ -230,7 +236,7 @@ impl Siblings {
                 if self.pings.unproven.remove(gateway) {
                     self.on_running_member(gateway, config, now);
                 }
-                self.change_watch(gateway, |watched| watched.on_heard(now));
+                self.change_watch(gateway, |watched| watched.on_answer(now));
             }
             BrokerPing::NoSubscriber(gateway) => {
                 self.pings.unproven.remove(gateway);
@@ -259,6 +265,14 @@ impl Siblings {
             let Some(watched) = &mut record.connection else { return };
             let signs = signs_of(gateway);
             review.has_broken |= watched.advance(signs, config, now);
+            review.may_be_split |= watched.review_absence() && watched.takes_messages(signs);
+            if !watched.is_member() || matches!(watched.state, State::Lost { .. }) {
+                watched.discoveries.clear();
+            }
+            if watched.discoveries.take_ping(now) {
+                review.pings.push(gateway.clone());
+            }
+            deadlines.extend(watched.discoveries.next_ping());
             watched.report(gateway, signs, &mut review.troubles);
             if *gateway != config.gateway
                 && watched.may_be_connected()
@@ -304,6 +318,8 @@ impl Watched {
             silent_since: None,
             is_ping_refused: false,
             next_ping: now,
+            was_absent: false,
+            discoveries: Unproven::default(),
         }
     }
 
@@ -353,6 +369,12 @@ impl Watched {
     fn on_heard(&mut self, now: Duration) {
         self.state = State::Alive;
         self.heard = now;
+        self.discoveries.on_heard(now);
+    }
+
+    fn on_answer(&mut self, now: Duration) {
+        self.discoveries.on_answer();
+        self.on_heard(now);
     }
 
     fn begin_pings(&mut self) {
@@ -363,6 +385,10 @@ impl Watched {
 
     fn on_no_subscriber(&mut self) {
         self.is_ping_refused = true;
+        if self.discoveries.since().is_some() {
+            self.begin_pings();
+        }
+        self.discoveries.on_no_subscriber();
         match self.state {
             State::Pinged { .. } => self.state = State::Dropped { was_lost: false },
             State::Lost { .. } => self.state = State::Dropped { was_lost: true },
@@ -417,9 +443,20 @@ impl Watched {
             State::Absent { since } => {
                 self.state = State::Absent { since: claims_broker.then(|| since.unwrap_or(now)) };
             }
+            // Without beacons and pings, only its link shows that it has returned.
+            State::Gone if claims_broker && self.heard + config.periods.beacon_expiry <= now => {
+                self.on_heard(now);
+            }
             State::Alive | State::Pinged { .. } | State::Lost { .. } | State::Gone => {}
         }
         false
+    }
+
+    /// Returns true if it claims a broker that does not have its connection, or has just returned there.
+    fn review_absence(&mut self) -> bool {
+        let has_returned = self.was_absent && self.may_be_connected();
+        self.was_absent = matches!(self.state, State::Absent { .. });
+        has_returned || matches!(self.state, State::Absent { since: Some(_) })
     }
 
     fn report(&self, gateway: &GatewayId, signs: Signs, troubles: &mut BrokerTroubles) {

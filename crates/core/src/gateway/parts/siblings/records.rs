@@ -54,6 +54,10 @@ impl Records {
         self.0.get_mut(gateway)?.connection.as_mut()
     }
 
+    pub(super) fn connections(&self) -> impl Iterator<Item = &Watched> {
+        self.0.values().filter_map(|record| record.connection.as_ref())
+    }
+
     pub(super) fn connections_mut(&mut self) -> impl Iterator<Item = &mut Watched> {
         self.0.values_mut().filter_map(|record| record.connection.as_mut())
     }

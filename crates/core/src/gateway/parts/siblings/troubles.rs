@@ -58,7 +58,7 @@ impl Siblings {
             // Our own advert is about the current connection, and the watch about earlier ones.
             Signs { has_broker: signs.has_broker && *gateway != view.me.gateway, ..signs }
         };
-        let Review { pings, mut troubles, has_broken, members } = if broker.is_up() {
+        let Review { pings, mut troubles, has_broken, may_be_split, members } = if broker.is_up() {
             for sibling in database.gateways_of(&view.me.region) {
                 if signs_of(sibling).has_broker {
                     self.watch(sibling, view.config, now);
@@ -78,7 +78,12 @@ impl Siblings {
             let by_link = view.peers.get(&gateway).map(|peer| peer.hello().incarnation);
             (gateway, by_beacon.or(by_link))
         });
-        Some(ConnectionNews { members: members.collect(), has_other_troubles, has_broken })
+        Some(ConnectionNews {
+            members: members.collect(),
+            has_other_troubles,
+            has_broken,
+            may_be_split,
+        })
     }
 
     /// Returns the faults that this gateway has found itself.
@@ -132,4 +137,6 @@ pub(crate) struct ConnectionNews {
     pub(crate) has_other_troubles: bool,
     /// True if a connection in the queue groups has just ended in disorder.
     pub(crate) has_broken: bool,
+    /// True if the cluster may have been split since the last review. Only a lasting split is advertised.
+    pub(crate) may_be_split: bool,
 }

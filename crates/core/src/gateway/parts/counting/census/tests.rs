@@ -82,6 +82,17 @@ fn count_needs_each_sibling_that_was_in_the_group() {
 }
 
 #[test]
+fn count_fails_if_two_members_take_each_other_for_gone() {
+    let without = |name| steady(vec![sibling(name, 1, Some(ms(3000)))]);
+    let reason = "its gateways us-1 and us-2 do not hear each other on its broker".to_owned();
+    let split = [("us-1", without("us-2")), ("us-2", without("us-1"))];
+    assert_eq!(total(&split), Err(Count::Failed(reason)));
+
+    let outside = CountReport { member_for: Duration::ZERO, ..steady(vec![]) };
+    assert_eq!(total(&[("us-1", without("us-2")), ("us-2", outside)]), Ok(6));
+}
+
+#[test]
 fn count_fails_if_a_report_covers_only_a_part_of_the_time() {
     for report in [
         CountReport { remembered_for: ms(1000), ..steady(vec![]) },
