@@ -32,17 +32,22 @@ fn codes(value: &Value) -> BTreeSet<String> {
 
 /// Waits until the check finds exactly these codes. It may find others in the meantime.
 async fn finds(fabric: &Fabric, expected: &[&str]) -> Value {
+    finds_with(fabric, &[], expected).await.1
+}
+
+/// Does the same with more arguments, and also returns the exit code.
+async fn finds_with(fabric: &Fabric, more: &[&str], expected: &[&str]) -> (Option<i32>, Value) {
     let expected: BTreeSet<String> = expected.iter().map(|code| (*code).to_owned()).collect();
-    let mut last = Value::Null;
+    let mut last = (None, Value::Null);
     let found = wait::until(PATIENCE, async || {
-        last = check(fabric, &[]).await.1;
-        (codes(&last) == expected).then_some(())
+        last = check(fabric, more).await;
+        (codes(&last.1) == expected).then_some(())
     });
     if found.await.is_none() {
-        let checks = last["checks"].as_array().expect("checks").iter();
+        let checks = last.1["checks"].as_array().expect("checks").iter();
         let wrong: Vec<_> =
             checks.flat_map(|check| check["findings"].as_array()).flatten().collect();
-        panic!("expected {expected:?}, found {:?}: {wrong:#?}", codes(&last));
+        panic!("expected {expected:?}, found {:?}: {wrong:#?}", codes(&last.1));
     }
     last
 }
@@ -58,8 +63,8 @@ async fn the_doctor_names_what_was_broken_and_nothing_else() {
     assert!(pairs.iter().all(|pair| pair["by"] == "ping" && pair["nodes"] == 2), "{pairs:#?}");
     let expected = ["--expect-regions", "3", "--expect-gateways", "6", "--wait", "30s"];
     assert_eq!(check(&fabric, &expected).await.0, Some(0));
-    let (code, missed) = check(&fabric, &["--expect-gateways", "7", "--no-ping"]).await;
-    assert_eq!((code, codes(&missed)), (Some(2), ["MEMB-011".to_owned()].into()));
+    let too_many = ["--expect-gateways", "7", "--no-ping"];
+    assert_eq!(finds_with(&fabric, &too_many, &["MEMB-011"]).await.0, Some(2));
 
     // Replaces a certificate with one that was valid for a week and expires within the hour.
     let [week, hour] = [7 * 24, 1].map(|hours| Duration::from_secs(hours * 3600));
