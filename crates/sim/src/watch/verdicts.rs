@@ -148,8 +148,12 @@ impl Watch {
 
     /// Returns true if a node has matched the filter of a search since before this time.
     fn matches_since(&self, search: &FinishedSearch, node: &Identity, time: Duration) -> bool {
-        search.filter != SearchFilter::Agent
-            || self.verdicts.agents.get(node).is_none_or(|from| *from < time)
+        search.filter != SearchFilter::Agent || self.has_kept_agent(node, time)
+    }
+
+    /// Returns true if a node has had the searched agent since before this time.
+    pub(crate) fn has_kept_agent(&self, node: &Identity, time: Duration) -> bool {
+        self.verdicts.agents.get(node).is_none_or(|from| *from < time)
     }
 
     /// Records that a host has lost what its gateways have stored.

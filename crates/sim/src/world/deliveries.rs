@@ -46,6 +46,7 @@ impl World {
             let broker = self.brokers.get(region).filter(|broker| broker.up);
             if broker.is_some_and(|broker| broker.nodes.has_had_since(node, *got))
                 && let Some(number) = message::request_number(request)
+                && (!self.agent_searches.contains(&number) || self.watch.has_kept_agent(node, *got))
             {
                 self.watch.node_answered(self.now, number, region, node);
             }

@@ -1,5 +1,5 @@
 //! The check of a search that ends before its timeout: it has found every node that got it, stayed
-//! connected, and would have answered in time.
+//! connected, kept the searched agent, and would have answered in time.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
