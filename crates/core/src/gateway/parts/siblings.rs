@@ -3,7 +3,7 @@
 //! The gateway keeps [`records`] of them.
 //! Their [`beacons`] show who they are, and which [`joins`] exist. Silence shows that one of their
 //! [`connections`] is dead, or that the region has two [`clusters`]. The gateway advertises these
-//! [`troubles`]. Pings show that its [`discoveries`] have got to their servers.
+//! [`troubles`]. It also checks that its [`discoveries`] reach the siblings' servers.
 
 mod beacons;
 mod clusters;

@@ -303,6 +303,7 @@ impl Reports<'_> {
 }
 
 impl Received {
+    /// Returns true if the report names the other gateway as a present member of the group.
     fn hears(&self, other: &Self) -> bool {
         let mut siblings = self.report.siblings.iter();
         siblings.any(|sibling| sibling.gateway == other.gateway && sibling.absent_for.is_none())

@@ -1,8 +1,8 @@
 //! The counts that other gateways have ordered from this one.
 //!
 //! A count that is due waits for a barrier. That proves that the broker connection is alive, and that
-//! no earlier reply is still waiting in the broker or in the intake. Before that, it waits until the
-//! earlier discoveries are proven to have got to the servers of the siblings.
+//! no earlier reply is still waiting in the broker or in the intake. Before that, it waits for the
+//! pings that have followed earlier discoveries to the siblings.
 
 use std::{mem, time::Duration};
 
@@ -31,7 +31,7 @@ pub(super) struct Query {
 #[derive(Debug, Default)]
 pub(crate) struct Queries {
     scheduled: ExpiringMap<ReplyKey, Query>,
-    /// The time of the first discovery without that proof. Queries that are due later stay scheduled.
+    /// The time of the first discovery whose ping has no result. Queries that are due later stay scheduled.
     held_from: Option<Duration>,
     /// The queries that wait for the next barrier.
     due: Vec<Query>,

@@ -44,7 +44,7 @@ impl Siblings {
         self.records.connections().filter_map(|watched| watched.discoveries.since()).min()
     }
 
-    /// Returns true if a sibling must answer a ping before counts can wait for its answers.
+    /// Returns true if it is not known that a sibling answers pings. Counts wait only for one that does.
     pub(super) fn needs_trial_ping(&self, gateway: &GatewayId) -> bool {
         let watched = self.records.connection(gateway);
         self.pings.can_ping && watched.is_some_and(|watched| !watched.discoveries.answers_pings)
