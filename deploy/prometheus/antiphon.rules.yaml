@@ -142,7 +142,7 @@ groups:
           summary: 'The broker of gateway {{ $labels.gateway }} takes more than a second to confirm'
           description: 'One confirmation in ten takes longer than {{ $value | humanizeDuration }}, and messages wait for it. Check the load of the broker.'
       - alert: AntiphonSlowConsumer
-        #: Answers were lost. [Ask in batches](docs/requirements.md#large-answers), or add a gateway. With
+        #: Replies were lost. [Use batches](docs/requirements.md#large-answers), or add a gateway. With
         #: `nats-server`, you can also raise [`max_pending`](docs/reference/broker.md#memory-and-connections).
         expr: |-
           (increase(antiphon_broker_lagged_total[15m]) > 0)
@@ -166,7 +166,7 @@ groups:
           summary: 'The link to gateway {{ $labels.gateway }} of region {{ $labels.region }} is down'
           description: 'Seen from {{ $labels.instance }}. Messages take another route, if there is one: antiphon links, antiphon routes --all.'
       - alert: AntiphonLinkFlaps
-        #: `antiphon links -o wide` shows why; see also [bad lines](docs/reference/networks.md#what-you-see). If
+        #: `antiphon links -o wide` shows why; see also [bad WAN links](docs/reference/networks.md#what-you-see). If
         #: messages can go through a third region, `antiphon link down REGION` keeps them off these links.
         expr: |-
           (antiphon_link_suppressed == 1)
@@ -404,7 +404,7 @@ groups:
           summary: 'Gateway {{ $labels.gateway }} could not read its newest policy'
           description: 'The old policy stays in force. antiphon policy show lists the problems.'
       - alert: AntiphonInterestIncomplete
-        #: A monitoring port of the broker does not answer. `antiphon check` shows which, and why. Until it answers,
+        #: A monitoring endpoint of the broker does not answer. `antiphon check` shows which, and why. Until it answers,
         #: requests for one node go to every region, and those for service agents stay in theirs.
         expr: |-
           (antiphon_interest_complete == 0)
