@@ -5,6 +5,7 @@ mod named;
 mod revisit;
 mod search;
 mod selection;
+mod sequence;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,8 +16,9 @@ use antiphon_text::read_text;
 use antiphon_wire::Identity;
 
 pub(super) use revisit::Revisit;
-pub(super) use search::{add_retried, add_search, select};
+pub(super) use search::{add_retried, add_search};
 pub(super) use selection::{selection, selection_of_command};
+pub(super) use sequence::{Chosen, Sequence, Steps};
 
 use super::region;
 use super::{BatchArgs, CommandError};
@@ -25,8 +27,6 @@ use crate::client::Client;
 use crate::console::Console;
 use crate::discovery::{DiscoveryError, Excluded, ListFormat, OwnEntries, near_matches};
 use crate::job::{Access, Acting, Job, JobSettings, State, Work, has_chosen_name, is_stored};
-use crate::limit::Limit;
-use crate::outcome::Offer;
 use crate::text::some_nodes;
 
 pub(super) const EXCEPT: &str = "--except";
@@ -258,15 +258,6 @@ pub(super) async fn begin(
     let regions = nodes.iter().filter_map(|node| client.region(node.as_str()));
     job.cover(regions.chain(own.as_deref()).collect())?;
     Ok(job.begin(nodes, acting)?)
-}
-
-/// Returns when `req` or `tasks run` prints the option that finishes its job.
-pub(super) fn offer(limit: Option<Limit>, has_gap: bool) -> Offer {
-    match limit {
-        Some(_) => Offer::Never,
-        None if has_gap => Offer::Always,
-        None => Offer::IfWatched,
-    }
 }
 
 /// Stores an unnamed job before its first batch. A failure is ignored, because commands must work with

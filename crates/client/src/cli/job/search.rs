@@ -20,7 +20,7 @@ const NAMED: usize = 100;
 
 /// Adds the result of a discovery to the job, and removes the nodes that must not be asked. `absent`
 /// contains nodes that were named, and do not answer.
-pub(in crate::cli) async fn select(
+pub(super) async fn select(
     open: &mut OpenJob,
     found: &mut Found,
     absent: &mut Vec<Identity>,

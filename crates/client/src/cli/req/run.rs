@@ -7,19 +7,18 @@ use antiphon_wire::{Filter, Identity};
 use serde_json::{Map, Value};
 
 use super::super::discovery::{Found, Way};
-use super::super::job::OpenJob;
+use super::super::job::{Chosen, Sequence, Steps};
 use super::super::names::plain_names;
 use super::super::progress::call_with_bar_on;
-use super::super::{CommandError, Verdict, end, job};
+use super::super::{CommandError, Verdict, job};
 use super::{ReqArgs, absent};
 use crate::cli::session::Session;
 use crate::client::Client;
 use crate::config::Config;
 use crate::ddl::{Action, AgentDdl, find};
 use crate::discovery::Wanted;
-use crate::job::{Access, Acting, Inputs, Job, Reason, State, Work};
+use crate::job::{Acting, Inputs, Job, Reason, State, Work};
 use crate::limit::Limit;
-use crate::outcome::Run;
 use crate::reach::{Audience, Guess};
 use crate::render::{self, Context, Show, Style};
 use crate::results::{Results, Stats};
@@ -46,6 +45,47 @@ impl Plan {
     /// Returns true if any single node may answer. Then no discovery is needed.
     pub(super) fn is_for_any_node(&self) -> bool {
         self.ddl.metadata.service
+    }
+}
+
+/// The steps of a request within its job.
+struct RequestSteps<'a> {
+    args: &'a ReqArgs,
+    plan: &'a Plan,
+}
+
+impl Steps for RequestSteps<'_> {
+    async fn find(&self, way: Way, session: &mut Session<'_>) -> Result<Chosen, CommandError> {
+        let found = self.args.discovery.follow(way, &self.plan.wanted, session).await?;
+        if !self.args.is_terse() {
+            let (method, count) = (&found.method, found.nodes.len());
+            session
+                .console
+                .say(&format!("Discovering nodes using the {method} method .... {count}"));
+        }
+        Ok(Chosen { found, absent: Vec::new() })
+    }
+
+    async fn prepare(
+        &self,
+        chosen: &mut Chosen,
+        job: &mut Job,
+        session: &mut Session<'_>,
+    ) -> Result<(), CommandError> {
+        chosen.absent = self.args.take_absent(self.plan, &mut chosen.found, job, session).await?;
+        Ok(())
+    }
+
+    async fn act(
+        &self,
+        Chosen { found, absent }: &mut Chosen,
+        session: &mut Session<'_>,
+    ) -> Result<Verdict, CommandError> {
+        if found.nodes.is_empty() && absent.is_empty() {
+            self.args.print_empty(self.plan, found, session)
+        } else {
+            self.args.send(self.plan, found, absent, session).await
+        }
     }
 }
 
@@ -82,35 +122,18 @@ impl ReqArgs {
             return Ok(found.end(verdict, session.console));
         }
         let way = self.discovery.way_in(&plan.wanted, session)?;
-        let work = self.work(plan, &way, session.client).await?;
-        let mut open = job::open(work, Access::Append, session).await?;
-        open.job.set_stop_at(stop_at);
-        let mut found = if open.job.is_idle() {
-            Found::default()
-        } else {
-            self.nodes(plan, way, &mut open, session).await?
+        let sequence = Sequence {
+            work: self.work(plan, &way, session.client).await?,
+            way,
+            wanted: &plan.wanted,
+            discovery: &self.discovery,
+            batch: &self.batch,
+            limit: plan.limit,
+            stop_at,
+            acting: Acting::Action,
+            is_harmless: self.agent == HARMLESS_AGENT,
         };
-        let mut job = open.job;
-        // The nodes of a region that is lost from here on have been asked, or are held back.
-        let has_gap = found.reach.shortfall.has_gap();
-        let absent = Box::pin(self.take_absent(plan, &mut found, &mut job, session)).await?;
-        // The limit of a named job comes last, so that no place goes to a listed node that is off.
-        let pick = self.batch.pick(session.client.config.limit_random);
-        found.nodes = job.choose(found.nodes, pick);
-        job::begin(&mut job, &found.nodes, Acting::Action, session.client).await?;
-        if self.agent != HARMLESS_AGENT && !found.nodes.is_empty() {
-            job::store(&mut job, session.client);
-        }
-        session.client.job = job;
-        let result = if found.nodes.is_empty() && absent.is_empty() {
-            self.print_empty(plan, &found, session)
-        } else {
-            self.send(plan, &mut found, &absent, session).await
-        };
-        let job = std::mem::take(&mut session.client.job);
-        let offer = job::offer(plan.limit, has_gap || !absent.is_empty() || job.has_unasked());
-        let run = Run { offer, is_playbook: false };
-        end::with_job(result, &found.reach.shortfall, job, run, session)
+        sequence.run(&RequestSteps { args: self, plan }, session).await
     }
 
     /// Refuses the options that need to know which nodes have acted, if the command cannot know that.
@@ -261,31 +284,6 @@ impl ReqArgs {
         }
         session.console.print(&text)?;
         Ok(verdict)
-    }
-
-    /// Returns the nodes to ask. There are none only if the job has none left among those that were found.
-    async fn nodes(
-        &self,
-        plan: &Plan,
-        way: Way,
-        open: &mut OpenJob,
-        session: &mut Session<'_>,
-    ) -> Result<Found, CommandError> {
-        let way = self.discovery.for_job(way, &open.job, session.client, &plan.wanted).await?;
-        let mut found = self.discovery.follow(way, &plan.wanted, session).await?;
-        if !self.is_terse() {
-            let (method, count) = (&found.method, found.nodes.len());
-            session
-                .console
-                .say(&format!("Discovering nodes using the {method} method .... {count}"));
-        }
-        let purpose = self.discovery.purpose(session.client, &plan.wanted);
-        job::select(open, &mut found, &mut Vec::new(), purpose, session).await?;
-        if let Some(limit) = plan.limit.filter(|_| !open.job.is_named()) {
-            found.nodes =
-                limit.apply(found.nodes, self.batch.pick(session.client.config.limit_random));
-        }
-        Ok(found)
     }
 
     fn call<'a>(&self, plan: &'a Plan, nodes: Option<&'a [Identity]>, client: &Client) -> Call<'a> {

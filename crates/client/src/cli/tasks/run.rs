@@ -11,11 +11,12 @@ use antiphon_wire::Identity;
 use clap::Args;
 use serde_json::{Map, Value, json};
 
-use super::super::discovery::Found;
+use super::super::discovery::Way;
+use super::super::job::{Chosen, Sequence, Steps};
 use super::super::options::seconds;
 use super::super::{
     BatchArgs, CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
-    end, job, prepare_action, public_result, region, with_client,
+    job, prepare_action, public_result, region, with_client,
 };
 use super::TaskSourceArgs;
 use super::follow::{Bar, Display, report};
@@ -25,9 +26,8 @@ use crate::config::Config;
 use crate::console::Console;
 use crate::discovery::Wanted;
 use crate::environment::Environment;
-use crate::job::{Access, Acting, Inputs as JobInputs, Work};
+use crate::job::{Acting, Inputs as JobInputs, Job, Work};
 use crate::limit::Limit;
-use crate::outcome;
 use crate::tasks::{self, AGENT, Inputs, Noop, Outcome, Run, Task, TaskId, TaskName};
 
 /// Options of `antiphon tasks run`.
@@ -89,12 +89,42 @@ struct Plan {
     region: Option<String>,
 }
 
-/// The nodes of a task run.
-struct Chosen<'a> {
+/// The steps of a task run within its job.
+struct TaskSteps<'a> {
+    args: &'a RunArgs,
+    plan: &'a Plan,
+    run: &'a Run<'a>,
     wanted: &'a Wanted,
-    found: Found,
-    /// The nodes that were named, and did not answer a ping. They are not asked to run the task.
-    absent: Vec<Identity>,
+}
+
+impl Steps for TaskSteps<'_> {
+    async fn catch_up(&self, job: &mut Job, session: &mut Session<'_>) -> Result<(), CommandError> {
+        late::add_results(job, self.run, session).await
+    }
+
+    async fn find(&self, way: Way, session: &mut Session<'_>) -> Result<Chosen, CommandError> {
+        let (found, absent) =
+            self.args.discovery.follow_to_answering(way, self.wanted, session).await?;
+        Ok(Chosen { found, absent })
+    }
+
+    async fn prepare(
+        &self,
+        chosen: &mut Chosen,
+        _: &mut Job,
+        _: &mut Session<'_>,
+    ) -> Result<(), CommandError> {
+        chosen.found.nodes.sort();
+        Ok(())
+    }
+
+    async fn act(
+        &self,
+        chosen: &mut Chosen,
+        session: &mut Session<'_>,
+    ) -> Result<Verdict, CommandError> {
+        self.args.run_and_report(self.plan, self.run, self.wanted, chosen, session).await
+    }
 }
 
 impl RunArgs {
@@ -183,44 +213,26 @@ impl RunArgs {
             },
             has_secrets: !inputs.secret.is_empty(),
         };
-        let stop_at = job::stop_at(&self.batch, session.client)?;
-        let mut open = job::open(work, Access::Append, session).await?;
-        Box::pin(late::add_results(&mut open.job, &run, session)).await?;
-        open.job.set_stop_at(stop_at);
-        let mut chosen = Chosen { wanted: &wanted, found: Found::default(), absent: Vec::new() };
-        let Chosen { found, absent, .. } = &mut chosen;
-        if !open.job.is_idle() {
-            let way = self.discovery.for_job(way, &open.job, session.client, &wanted).await?;
-            (*found, *absent) = self.discovery.follow_to_answering(way, &wanted, session).await?;
-            let purpose = self.discovery.purpose(session.client, &wanted);
-            job::select(&mut open, found, absent, purpose, session).await?;
-        }
-        let mut job = open.job;
-        let pick = self.batch.pick(session.client.config.limit_random);
-        if let Some(limit) = limit.filter(|_| !job.is_named()) {
-            found.nodes = limit.apply(std::mem::take(&mut found.nodes), pick);
-        }
-        found.nodes.sort();
-        found.nodes = job.choose(std::mem::take(&mut found.nodes), pick);
-        let has_gap = found.reach.shortfall.has_gap() || !absent.is_empty();
-        let acting = Acting::Task(run.id.request_id().clone());
-        job::begin(&mut job, &found.nodes, acting, session.client).await?;
-        if !found.nodes.is_empty() {
-            job::store(&mut job, session.client);
-        }
-        session.client.job = job;
-        let result = self.run_and_report(plan, &run, &mut chosen, session).await;
-        let job = std::mem::take(&mut session.client.job);
-        let offer = job::offer(*limit, has_gap || job.has_unasked());
-        let run = outcome::Run { offer, is_playbook: false };
-        end::with_job(result, &chosen.found.reach.shortfall, job, run, session)
+        let sequence = Sequence {
+            work,
+            way,
+            wanted: &wanted,
+            discovery: &self.discovery,
+            batch: &self.batch,
+            limit: *limit,
+            stop_at: job::stop_at(&self.batch, session.client)?,
+            acting: Acting::Task(run.id.request_id().clone()),
+            is_harmless: false,
+        };
+        sequence.run(&TaskSteps { args: self, plan, run: &run, wanted: &wanted }, session).await
     }
 
     async fn run_and_report(
         &self,
         plan: &Plan,
         run: &Run<'_>,
-        Chosen { wanted, found, absent }: &mut Chosen<'_>,
+        wanted: &Wanted,
+        Chosen { found, absent }: &mut Chosen,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         let region = region::name(plan.region.as_deref(), session.client).await;

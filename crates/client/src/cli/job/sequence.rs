@@ -1,0 +1,118 @@
+//! The order in which `req` and `tasks run` work on a job: open, select, begin, store, lend and end.
+
+use antiphon_errors::Exit;
+use antiphon_playbook::Count;
+use antiphon_wire::Identity;
+
+use super::search::select;
+use super::{begin, open, store};
+use crate::cli::discovery::{Found, Way};
+use crate::cli::session::Session;
+use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
+use crate::discovery::Wanted;
+use crate::job::{Access, Acting, Job, Work};
+use crate::limit::Limit;
+use crate::outcome::{Offer, Run};
+
+/// One run of a job, as the command line describes it.
+pub(in crate::cli) struct Sequence<'a> {
+    pub(in crate::cli) work: Work,
+    pub(in crate::cli) way: Way,
+    pub(in crate::cli) wanted: &'a Wanted,
+    pub(in crate::cli) discovery: &'a DiscoveryArgs,
+    pub(in crate::cli) batch: &'a BatchArgs,
+    pub(in crate::cli) limit: Option<Limit>,
+    pub(in crate::cli) stop_at: Option<Count>,
+    pub(in crate::cli) acting: Acting,
+    /// True if the requests change nothing, so that they need no stored job.
+    pub(in crate::cli) is_harmless: bool,
+}
+
+/// The nodes of one run.
+#[derive(Default)]
+pub(in crate::cli) struct Chosen {
+    pub(in crate::cli) found: Found,
+    /// The nodes that were named, and have not answered a ping. They are not asked.
+    pub(in crate::cli) absent: Vec<Identity>,
+}
+
+/// The steps in which the commands differ, in the order in which [`Sequence::run`] calls them.
+pub(in crate::cli) trait Steps {
+    /// Adds the results that nodes have produced since the previous run.
+    async fn catch_up(&self, _: &mut Job, _: &mut Session<'_>) -> Result<(), CommandError> {
+        Ok(())
+    }
+
+    /// Finds the nodes. It is not called if the job could ask none.
+    async fn find(&self, way: Way, session: &mut Session<'_>) -> Result<Chosen, CommandError>;
+
+    /// Prepares the selected nodes, from which a named job then takes as many as its limit allows.
+    async fn prepare(
+        &self,
+        chosen: &mut Chosen,
+        job: &mut Job,
+        session: &mut Session<'_>,
+    ) -> Result<(), CommandError>;
+
+    /// Asks the nodes, of which there may be none, and prints their results.
+    async fn act(
+        &self,
+        chosen: &mut Chosen,
+        session: &mut Session<'_>,
+    ) -> Result<Verdict, CommandError>;
+}
+
+impl Sequence<'_> {
+    /// Runs a command as a part of its job, and returns its exit code.
+    pub(in crate::cli) async fn run(
+        self,
+        steps: &impl Steps,
+        session: &mut Session<'_>,
+    ) -> Result<Exit, CommandError> {
+        let Self { work, way, wanted, discovery, batch, limit, stop_at, acting, is_harmless } =
+            self;
+        let mut open = open(work, Access::Append, session).await?;
+        Box::pin(steps.catch_up(&mut open.job, session)).await?;
+        open.job.set_stop_at(stop_at);
+
+        let mut chosen = Chosen::default();
+        if !open.job.is_idle() {
+            let way = discovery.for_job(way, &open.job, session.client, wanted).await?;
+            chosen = Box::pin(steps.find(way, session)).await?;
+            let purpose = discovery.purpose(session.client, wanted);
+            select(&mut open, &mut chosen.found, &mut chosen.absent, purpose, session).await?;
+        }
+        let mut job = open.job;
+        let pick = batch.pick(session.client.config.limit_random);
+        if let Some(limit) = limit.filter(|_| !job.is_named()) {
+            chosen.found.nodes = limit.apply(chosen.found.nodes, pick);
+        }
+        // The nodes of a region that is lost from here on have been asked, or are held back.
+        let has_gap = chosen.found.reach.shortfall.has_gap();
+        Box::pin(steps.prepare(&mut chosen, &mut job, session)).await?;
+        let has_gap = has_gap || !chosen.absent.is_empty();
+        // The limit of a named job comes last, so that no place goes to a listed node that is offline.
+        chosen.found.nodes = job.choose(chosen.found.nodes, pick);
+
+        begin(&mut job, &chosen.found.nodes, acting, session.client).await?;
+        if !is_harmless && !chosen.found.nodes.is_empty() {
+            store(&mut job, session.client);
+        }
+        // The client marks each batch as asked in this job before it publishes the batch.
+        session.client.job = job;
+        let result = Box::pin(steps.act(&mut chosen, session)).await;
+        let job = std::mem::take(&mut session.client.job);
+
+        let run = Run { offer: offer(limit, has_gap || job.has_unasked()), is_playbook: false };
+        end::with_job(result, &chosen.found.reach.shortfall, job, run, session)
+    }
+}
+
+/// Returns when the command prints the option that finishes its job.
+fn offer(limit: Option<Limit>, has_gap: bool) -> Offer {
+    match limit {
+        Some(_) => Offer::Never,
+        None if has_gap => Offer::Always,
+        None => Offer::IfWatched,
+    }
+}
