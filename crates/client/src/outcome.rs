@@ -20,7 +20,7 @@ mod verdict;
 
 use antiphon_errors::Exit;
 
-pub(crate) use steps::{hold_of, steps};
+pub(crate) use steps::steps;
 pub use verdict::Verdict;
 
 use crate::job::{Job, Kind, Standing, State};

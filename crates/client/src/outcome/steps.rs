@@ -29,7 +29,7 @@ pub(crate) fn steps(name: &str, progress: &Progress, wait: Option<&str>) -> Vec<
 }
 
 /// Returns the reason why a held job asks no node, and how to end that.
-pub(crate) fn hold_of(job: &Job) -> Option<String> {
+pub(super) fn hold_of(job: &Job) -> Option<String> {
     hold(&job.summary()?.name, job.progress())
 }
 

@@ -20,19 +20,17 @@ use crate::cli::job::OpenJob;
 use crate::cli::piped::refuse_list;
 use crate::cli::region::LOCAL;
 use crate::cli::session::Session;
-use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client, end, job};
+use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client, job};
 use crate::client::Client;
 use crate::config::Config;
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::{Access, Job, State as NodeState, now_ms};
-use crate::outcome::{Offer, Run};
 use crate::playbook::{
     Begun, Driver, Event, Folder, Lock, Omitted, Playbook, Report, Secrets, Setup, State, Store,
     StoreError, Way, Work, check, check_tasks, find_inputs, timeouts,
 };
 use crate::request::new_request_id;
-use crate::shortfall::Shortfall;
 use crate::tasks::Source;
 
 /// Options of `antiphon playbook run`.
@@ -272,8 +270,7 @@ fn end_without_run(
     session: &mut Session<'_>,
 ) -> Result<Exit, PlaybookError> {
     if job.is_named() && matches!(error, PlaybookError::Unreached { .. }) {
-        let run = Run { offer: Offer::Never, is_playbook: true };
-        return end::with_job(Err(error), &Shortfall::default(), job, run, session);
+        return finish::conclude_without_run(job, Err(error), session);
     }
     // The node set is wrong. The corrected playbook would be refused under the same name.
     if job.is_named() && !job.has_history() && error.verdict() == Verdict::Usage {

@@ -27,6 +27,7 @@ use crate::job::{Access, Acting, Inputs, Job, JobError, Selection, Work};
 use crate::one_line;
 use crate::outcome::{Offer, Run};
 use crate::playbook::{Begun, Fleet, Omitted, Playbook, Report, Secrets, Setup, State, Store};
+use crate::shortfall::Shortfall;
 
 /// Returns the job of a run.
 pub(super) async fn open(
@@ -181,6 +182,16 @@ pub(super) fn conclude(
     let offer = if omitted.can_be_finished && is_good { Offer::Always } else { Offer::IfWatched };
     let run = Run { offer, is_playbook: true };
     end::with_job(result, &omitted.shortfall(), job, run, session)
+}
+
+/// Does the same as [`conclude`] for a command that could not begin or resume its run.
+pub(super) fn conclude_without_run(
+    job: Job,
+    result: Result<Verdict, PlaybookError>,
+    session: &mut Session<'_>,
+) -> Result<Exit, PlaybookError> {
+    let run = Run { offer: Offer::Never, is_playbook: true };
+    end::with_job(result, &Shortfall::default(), job, run, session)
 }
 
 fn identities(fleet: &Fleet) -> Vec<Identity> {

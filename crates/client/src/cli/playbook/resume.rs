@@ -7,11 +7,10 @@ use super::begin::Running;
 use super::screen::Screen;
 use super::{PlaybookError, TasksFromArgs, finish, pairs};
 use crate::cli::session::Session;
-use crate::cli::{ConnectArgs, FormatArgs, client};
+use crate::cli::{ConnectArgs, FormatArgs, Verdict, client};
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::Job;
-use crate::outcome::hold_of;
 use crate::playbook::{
     Begun, Decision, Event, Folder, Playbook, Report, State, Store, StoreError, Way, find_inputs,
 };
@@ -123,10 +122,11 @@ impl ResumeArgs {
             finish::reopen(&folder.omitted()?, &begun, console)?
         };
         // Another run of the same job has failed since this one was interrupted.
-        if let Some(hold) = hold_of(&job).filter(|_| purpose == TakeoverPurpose::GoOn) {
-            console.say(&hold);
+        if job.progress().hold.is_some() && purpose == TakeoverPurpose::GoOn {
+            let session = &mut Session::new(&mut client, console);
+            let exit = finish::conclude_without_run(job, Ok(Verdict::Partial), session);
             client.close().await;
-            return Ok(Exit::Problem);
+            return exit;
         }
         let run = Running { playbook, folder, begun, inputs, tasks, job };
         let session = &mut Session::new(&mut client, console);
