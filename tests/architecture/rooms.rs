@@ -40,6 +40,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "text",
             "error",
             "fabric",
+            "options",
             "environment",
             "config",
             "filter",

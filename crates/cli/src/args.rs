@@ -1,18 +1,16 @@
 //! The command line.
 
 mod examples;
-mod except;
 pub mod exit_codes;
 mod groups;
 mod headings;
-mod job;
-mod missing;
 mod slips;
 
-use std::{ffi::OsString, path::PathBuf, time::Duration};
+use std::ffi::OsString;
 
-use antiphon_client::cli::{
-    FactsArgs, FindArgs, JobsArgs, PingArgs, PlaybookCommand, ReqArgs, TasksCommand,
+use antiphon_client::{
+    Options, add_options,
+    cli::{FactsArgs, FindArgs, JobsArgs, PingArgs, PlaybookCommand, ReqArgs, TasksCommand},
 };
 use antiphon_core::RegionId;
 use antiphon_errors::with_sources;
@@ -42,30 +40,14 @@ use crate::{
     The manual begins at docs/README.md, in /usr/share/doc/antiphon or a checkout."
 )]
 #[command(subcommand_required = true, arg_required_else_help = true)]
-#[command(mut_subcommands = missing::add, mut_subcommands = except::add)]
-#[command(mut_subcommands = job::add)]
+#[command(mut_subcommands = add_options)]
 pub struct Cli {
     /// The command to run.
     #[command(subcommand)]
     pub command: Command,
-    /// The regions that may be missing from the result of a command that asks nodes.
+    /// The options of the client's commands that their arguments have no fields for.
     #[arg(skip)]
-    pub allow_missing_regions: Vec<String>,
-    /// True if such a command must show that it has missed no known node.
-    #[arg(skip)]
-    pub strict: bool,
-    /// The files with the nodes that such a command leaves out.
-    #[arg(skip)]
-    pub except: Vec<PathBuf>,
-    /// The name of the job that such a command creates or continues.
-    #[arg(skip)]
-    pub job: Option<String>,
-    /// The time after which that job expires.
-    #[arg(skip)]
-    pub job_expires: Option<Duration>,
-    /// The number of failed and silent nodes beyond which such a command sends no further batch.
-    #[arg(skip)]
-    pub stop_at: Option<String>,
+    pub options: Options,
 }
 
 impl Cli {
@@ -92,14 +74,10 @@ impl Cli {
             let text = with_sources(&error);
             return Err(clap::Error::raw(ErrorKind::InvalidValue, text + "\n"));
         }
-        let allow_missing_regions = missing::read(&matches);
-        let strict = missing::is_strict(&matches);
-        let except = except::read(&matches);
-        let (job, job_expires) = (job::name(&matches), job::expires(&matches));
-        let stop_at = job::stop_at(&matches);
+        let options = Options::read(&matches);
         let cli =
             Self::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))?;
-        Ok(Self { allow_missing_regions, strict, except, job, job_expires, stop_at, ..cli })
+        Ok(Self { options, ..cli })
     }
 }
 

@@ -24,17 +24,7 @@ use crate::{
 /// Runs a command and returns its exit code.
 pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
     let read = |resource, args| block_on(read::run(&resource, &args));
-    let environment = || {
-        let mut environment = Environment::of_process();
-        environment.allow_missing_regions = cli.allow_missing_regions;
-        environment.strict = cli.strict;
-        environment.except = cli.except;
-        environment.job = cli.job;
-        environment.job_expires = cli.job_expires;
-        environment.stop_at = cli.stop_at;
-        environment
-    };
-    let ask = |ask| choria::run(ask, environment());
+    let ask = |ask| choria::run(ask, Environment::of_process().with_options(cli.options));
     match cli.command {
         Command::Gateway(command) => gateway::run(command),
         Command::Config(command) => config::run(command).map(Into::into),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::fabric::Fabric;
+use crate::options::Options;
 
 /// The names of files that stand for standard input.
 const INPUT_NAMES: [&str; 3] = ["-", "/dev/stdin", "/dev/fd/0"];
@@ -39,6 +40,8 @@ pub struct Environment {
     /// The number or percentage of failed and silent nodes beyond which `req` and `tasks run` send no
     /// further batch.
     pub stop_at: Option<String>,
+    /// The options of the command line. For those that have a public field above, that field counts.
+    pub(crate) options: Options,
     /// The words of the command line after the program's name, for advice. Empty if they are not known.
     arguments: Vec<String>,
 }
@@ -62,6 +65,21 @@ impl Environment {
         let arguments = std::env::args_os().skip(1).map(|word| word.into_string().ok());
         let arguments = arguments.collect::<Option<_>>().unwrap_or_default();
         Self { root, logical_folder, own_input: true, arguments, ..Self::new(variables, folder) }
+    }
+
+    /// Returns this environment with the options of a command line.
+    #[must_use]
+    pub fn with_options(self, options: Options) -> Self {
+        Self {
+            allow_missing_regions: options.allow_missing_regions.clone(),
+            strict: options.strict,
+            except: options.except.clone(),
+            job: options.job.clone(),
+            job_expires: options.expires,
+            stop_at: options.stop_at.clone(),
+            options,
+            ..self
+        }
     }
 
     pub(crate) fn arguments(&self) -> &[String] {

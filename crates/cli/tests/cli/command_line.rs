@@ -63,6 +63,21 @@ fn every_help_ends_with_examples_that_are_understood() {
 }
 
 #[test]
+fn only_commands_that_ask_nodes_accept_missing_regions() {
+    let read = |command: &str| {
+        let line = format!("antiphon {command} --allow-missing-regions ap,sa");
+        let cli = antiphon_cli::args::Cli::read(line.split(' '), Ok(None)).ok()?;
+        Some(
+            antiphon_client::Environment::default().with_options(cli.options).allow_missing_regions,
+        )
+    };
+    for command in ["ping", "find", "req a b", "facts os", "playbook plan x", "tasks run x"] {
+        assert_eq!(read(command).unwrap(), ["ap", "sa"], "{command}");
+    }
+    assert_eq!((read("playbook list"), read("status")), (None, None));
+}
+
+#[test]
 fn help_leads_from_a_first_fabric_to_everything_else() {
     let help = antiphon(&["--help"]);
     let is_heading = |line: &&str| line.ends_with(':') && !line.starts_with(' ');

@@ -1,0 +1,128 @@
+//! The command-line options that are not fields of the `…Args` types.
+//!
+//! Those types are released, and a new field would break programs that list all their fields. So every
+//! new option is declared in `declared`, and read into [`Options`], which commands find in their
+//! [`Environment`](crate::Environment).
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+
+const ALLOW_MISSING_REGIONS: &str = "allow-missing-regions";
+const STRICT: &str = "strict";
+const EXCEPT: &str = "except";
+const JOB: &str = "job";
+const EXPIRES: &str = "expires";
+const STOP_AT: &str = "stop-at";
+
+/// The commands that look for nodes, apart from `ping`.
+const SEARCHING: &[&str] =
+    &["find", "req", "facts", "playbook plan", "playbook run", "tasks run", "tasks status"];
+/// The commands that run a job.
+const RUNNING: &[&str] = &["req", "tasks run", "playbook run"];
+
+/// The values of the options that [`add_options`] adds.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    pub(crate) allow_missing_regions: Vec<String>,
+    pub(crate) strict: bool,
+    pub(crate) except: Vec<PathBuf>,
+    pub(crate) job: Option<String>,
+    pub(crate) expires: Option<Duration>,
+    pub(crate) stop_at: Option<String>,
+}
+
+impl Options {
+    /// Reads the options of the innermost subcommand.
+    pub fn read(mut matches: &ArgMatches) -> Self {
+        while let Some((_, inner)) = matches.subcommand() {
+            matches = inner;
+        }
+        Self {
+            allow_missing_regions: values(matches, ALLOW_MISSING_REGIONS),
+            strict: values(matches, STRICT).contains(&true),
+            except: values(matches, EXCEPT),
+            job: values(matches, JOB).pop(),
+            expires: values(matches, EXPIRES).pop(),
+            stop_at: values(matches, STOP_AT).pop(),
+        }
+    }
+}
+
+/// Returns each option with the commands that have it.
+fn declared() -> Vec<(&'static [&'static str], Arg)> {
+    let allow_missing_regions = option(ALLOW_MISSING_REGIONS, "NAMES")
+        .value_delimiter(',')
+        .action(ArgAction::Append)
+        .help("Accept that these regions cannot be reached: names, patterns with *, or all [default: as configured]");
+    let strict = flag(STRICT).help(
+        "Exit with 1 if a known node was missed, a site or an allowed region is missing, or a region has no list of its nodes",
+    );
+    vec![
+        (&["ping"], allow_missing_regions.clone()),
+        (SEARCHING, allow_missing_regions),
+        // A ping that ends early cannot show which nodes it has missed.
+        (&["ping"], strict.clone().conflicts_with("expect")),
+        (SEARCHING, strict),
+        (
+            &["find", "req", "tasks run", "playbook plan", "playbook run"],
+            option(EXCEPT, "FILE")
+                .value_parser(value_parser!(PathBuf))
+                .action(ArgAction::Append)
+                .help("Leave out the nodes in this file: a list, a result, or the file that an incomplete run has stored; - is standard input"),
+        ),
+        (
+            RUNNING,
+            option(JOB, "NAME").help(
+                "Create or continue this job: the same command line acts once on each node, and exits with 0 only when the job is finished",
+            ),
+        ),
+        (
+            RUNNING,
+            option(EXPIRES, "DURATION").value_parser(lifetime).requires(JOB).help(
+                "The time after its first run from which the job asks no more nodes, such as 12h [default: 7d]",
+            ),
+        ),
+        (
+            &["req", "tasks run"],
+            option(STOP_AT, "N").help(
+                "Send no further batch while more than N nodes are failed or silent: 0, 10 or 5%; needs --batch or --job",
+            ),
+        ),
+    ]
+}
+
+/// Adds the options that the `…Args` types lack to a subcommand of a program, such as `req` or `tasks`.
+/// [`Options::read`] reads their values.
+pub fn add_options(command: Command) -> Command {
+    let declared = declared();
+    let add = |command: Command, path: &str| {
+        let own = declared.iter().filter(|(commands, _)| commands.contains(&path));
+        command.args(own.map(|(_, option)| option))
+    };
+    let name = command.get_name().to_owned();
+    add(command, &name).mut_subcommands(|inner| {
+        let path = format!("{name} {}", inner.get_name());
+        add(inner, &path)
+    })
+}
+
+fn option(long: &'static str, value_name: &'static str) -> Arg {
+    Arg::new(long).long(long).value_name(value_name)
+}
+
+fn flag(long: &'static str) -> Arg {
+    Arg::new(long).long(long).action(ArgAction::SetTrue)
+}
+
+/// Returns the values of an option, or none if the command does not have it.
+fn values<T: Clone + Send + Sync + 'static>(matches: &ArgMatches, long: &str) -> Vec<T> {
+    matches.try_get_many(long).ok().flatten().into_iter().flatten().cloned().collect()
+}
+
+fn lifetime(text: &str) -> Result<Duration, String> {
+    let lifetime = humantime::parse_duration(text).ok().filter(|lifetime| lifetime.as_secs() > 0);
+    lifetime
+        .ok_or_else(|| "expected a duration of at least a second, such as 12h or 30d".to_owned())
+}
