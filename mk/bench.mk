@@ -68,14 +68,6 @@ bench-nodes: ## measure: Measure 2,000 emulated nodes on one broker
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-nodes \
 	  && target/release/bench-nodes
 
-bench-commands: ## measure: Measure the operator's read-only commands on six gateways
-	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-commands \
-	  && target/release/bench-commands
-
-bench-audit: ## measure: Measure what the audit log costs a gateway
-	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-audit \
-	  && target/release/bench-audit
-
 bench-events: ## measure: Measure the registration data of 2,000 nodes in each of three regions
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-events \
 	  && target/release/bench-events
@@ -84,16 +76,11 @@ bench-hostile: ## measure: Measure requests while one node sends 10 MB/s of the 
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-hostile \
 	  && target/release/bench-hostile
 
-bench-targets: ## measure: Measure a request to 50,000 named nodes, in turn with PREVIOUS, the binary of 0.1.0
-	$(if $(PREVIOUS),,$(error set PREVIOUS to the antiphon binary of 0.1.0))
-	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-targets \
-	  && target/release/bench-targets "$(PREVIOUS)"
-
 outages: ## measure: Measure how long outages last on a real fabric of three regions
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) --bin outages && target/debug/outages
 
 sim-spokes: ## measure: Simulate a hub with two gateways and SITES=1000 sites: their bytes, and three nights
-	SITES=$(or $(SITES),1000) $(CARGO) test --locked --release -p antiphon-sim --test sim spokes:: -- --ignored --nocapture
+	SITES=$(or $(SITES),1000) $(CARGO_TEST) --release -p antiphon-sim --test sim -- spokes:: --ignored --nocapture
 
 sim-speed: ## measure: Measure simulated seconds per real second: 30 gateways, all linked
 	$(CARGO) bench --locked -p antiphon-bench --bench speed
