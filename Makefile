@@ -30,8 +30,10 @@ QUICK_COMMAND = $(COMMAND:test=dev)
 export ANTIPHON_COMMIT ?= $(shell test -e .git && git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null)
 # Huge pages save rustc most of its page faults. Antiphon's own allocator does not read this variable.
 export MALLOC_CONF ?= thp:always
+# Runs tests, and fails if a filter selects none. Filters must follow `--`.
+CARGO_TEST = .ci/cargo-test $(CARGO) test --locked
 # Runs tests of the workspace, each program within TEST_LIMIT.
-TEST = RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked \
+TEST = RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO_TEST) \
   --config "target.'cfg(unix)'.runner = 'timeout --foreground --verbose $(TEST_LIMIT)'" --workspace
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
@@ -54,7 +56,7 @@ program: $(if $(ANTIPHON),,build)
 
 demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
-	  || echo "Building Antiphon. The first time, this takes about 10 minutes of CPU time."
+	  || echo "Building Antiphon. The first build takes a while: see \"Build times\" in bench/README.md."
 	$(WITH_NATS) && $(CARGO) build $(QUICK_COMMAND) && target/debug/antiphon lab demo
 
 # A test's module decides its tier: see CONTRIBUTING.md. The tests of `cli` make cargo build the
@@ -79,14 +81,11 @@ quick-programs:
 	$(TEST) --profile dev --quiet --test workspace $(TEST_FLAGS) -- architecture:: traces::
 	$(TEST) --profile dev --quiet $(QUICK_PROGRAMS) $(TEST_FLAGS) -- --skip real:: --skip slow::
 
-release-check: ## start: Run the checks that a release must pass (STEPS selects some, EXCUSE lets some be skipped)
-	@PYTHONPATH=tests/release python3 -B -m check --steps $(STEPS) --excuse $(EXCUSE)
+test-manual: ## test: Check the manual: its links, commands, configurations and generated pages
+	$(TEST) --profile dev --test cli $(TEST_FLAGS) -- manual::
 
-platform-check: ## package: Check arm64, macOS, cargo install, a cluster and reproducible builds (STEPS, EXCUSE)
-	@PYTHONPATH=tests/release python3 -B -m check --platforms --steps $(STEPS) --excuse $(EXCUSE)
-
-test-release-check: ## test: Test that release-check fails and resumes as it should, and that search keeps its budget
-	PYTHONPATH=tests/release python3 -B -m unittest test_check test_search
+test-node-memory: ## test: Check the memory that a gateway's node list needs for each node
+	$(TEST) --profile dev --quiet --lib $(TEST_FLAGS) -- --ignored --nocapture tests::each_node_takes_little_memory
 
 test-real: program ## test: Run the other tests with real brokers
 	$(WITH_NATS) && $(TEST) --profile $(TEST_PROFILE) --test workspace --test client $(TEST_FLAGS) \

@@ -119,7 +119,7 @@ test-publish: program ## package: Publish a release to a registry on loopback, a
 	tools="$$(.ci/deploy-tools)" && registry="$$(.ci/debian-program docker-registry docker-registry)" \
 	  && HELM="$$tools/bin/helm" $(PACKAGED) tests/release/publish "$(PROGRAM)" "$$registry"
 
-# Some crates are compiled again: 9 minutes of processor time.
+# Some crates are compiled again.
 test-install: ## package: Install a release from its packages, its image, a folder and git, and run each (root)
 	export DEB_COMPRESS="-Zgzip -z1" RPM_COMPRESS=w1.gzdio && $(MAKE) release-files PROFILE=dev
 	$(WITH_NATS) && tests/release/install target/dist

@@ -8,7 +8,9 @@ FUZZ_SECONDS ?= 600
 # The budget of `search`, without the time for its builds.
 MINUTES ?= 30
 # Runs the tests with planted defects and lying regions. They share the build of test-simulations.
-MUTANTS = $(CARGO) test --locked --workspace --test mutants
+MUTANTS = $(CARGO_TEST) --workspace --test mutants
+# Runs the core's unit tests with optimisation. With --workspace, cargo would compile those of all crates.
+CORE_UNITS = $(CARGO_TEST) -p antiphon-core --lib
 
 search: program ## simulate: Search for new faults for MINUTES=30: random worlds, faults of real processes, fuzzing
 	$(MUTANTS) --no-run
@@ -18,7 +20,7 @@ search: program ## simulate: Search for new faults for MINUTES=30: random worlds
 
 sim: ## simulate: Run random simulations, which must find planted defects, and the long unit tests
 	$(MUTANTS) -- --nocapture
-	$(CARGO) test --locked -p antiphon-core --lib long::
+	$(CORE_UNITS) -- long::
 
 # The second part has a twentieth of the seeds. It runs even if the first part fails.
 soak: ## simulate: Simulate new random worlds: SOAK_SEEDS of them, from seed SOAK_FROM on; then some with a region that lies
@@ -29,12 +31,12 @@ soak: ## simulate: Simulate new random worlds: SOAK_SEEDS of them, from seed SOA
 	"$(or $(ANTIPHON),target/release/antiphon)" sim swarm --seeds $$from..$$((from + seeds - 1)) --minimise target/soak || failed=1; \
 	echo "Part 2 of 2: $$lying random worlds with a region that lies"; \
 	LIAR_FROM=$$from LIAR_SEEDS=$$lying $(MUTANTS) \
-	  a_malicious_region -- --nocapture || failed=1; \
+	  -- a_malicious_region --nocapture || failed=1; \
 	exit $$failed
 
 replay: ## simulate: Replay the golden traces (UPDATE=1 records them again)
 	$(CARGO) build $(COMMAND)
-	$(CARGO) test --locked --workspace --test workspace traces::
+	$(CARGO_TEST) --workspace --test workspace -- traces::
 
 CHAOS = PYTHONPATH=tests:tests/network python3 -B -m chaos --nats-server "$$NATS_SERVER" --antiphon "$(PROGRAM)"
 # Each seed takes three minutes in each layout. The first two runs show that the test finds copies and false verdicts.

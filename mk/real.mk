@@ -1,8 +1,8 @@
 # Tests with real servers that need other programs, root, or minutes.
 
 # Runs the ignored tests of the modules that follow.
-IGNORED = $(CARGO) test --profile $(TEST_PROFILE) --locked --workspace --test workspace -- --ignored --nocapture
-# Builds Choria's own programs with Go, which first takes 2 minutes of processor time.
+IGNORED = $(CARGO_TEST) --profile $(TEST_PROFILE) --workspace --test workspace -- --ignored --nocapture
+# Builds Choria's own programs with Go.
 WITH_CHORIA = CHORIA="$$(.ci/choria)" && export CHORIA
 
 test-choria: program ## test: Follow docs/join.md, and test events and buckets, with Choria's own programs (root)
@@ -45,26 +45,26 @@ test-network: program ## test: Test links behind firewalls, through a proxy, wit
 
 # The second part runs the other tests of buckets with the nats-server of Debian.
 test-buckets: program ## test: Copy large key-value buckets through faults, simulated and real, and print the figures
-	$(WITH_NATS) && $(CARGO) test --locked --workspace --test sim --test workspace -- --ignored buckets:: --skip ::upgrade:: --nocapture --test-threads 1
+	$(WITH_NATS) && $(CARGO_TEST) --workspace --test sim --test workspace -- --ignored buckets:: --skip ::upgrade:: --nocapture --test-threads 1
 	NATS_SERVER="$$(.ci/nats-server --debian)" && export NATS_SERVER RUST_TEST_THREADS=$(TEST_THREADS) \
-	  && $(CARGO) test --locked --workspace --test workspace -- real::buckets::
+	  && $(CARGO_TEST) --workspace --test workspace -- real::buckets::
 
 # The second part runs the tests of `antiphon check` and of buckets with the nats-server of Debian, which answers differently.
 test-causes: program ## test: Make faults in running fabrics: `antiphon check` must name the cause of each first
 	$(WITH_NATS) && $(IGNORED) causes::
 	NATS_SERVER="$$(.ci/nats-server --debian)" && export NATS_SERVER \
-	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked --workspace --test workspace -- real::doctor:: \
-	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked --workspace --test jetstream
+	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO_TEST) --workspace --test workspace -- real::doctor:: \
+	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO_TEST) --workspace --test jetstream
 
 # Builds with the features of the whole workspace, so that nothing is compiled twice.
 test-vault: program ## test: Test certificates from a real Vault (OPENBAO=PROGRAM selects another server)
 	$(WITH_NATS) && VAULT="$$(.ci/vault)" && export VAULT \
 	  && $(TEST) --test vault $(TEST_FLAGS)
 
-# The two tests need a quarter of an hour in real time. They run in parallel.
+# The tests need a quarter of an hour in real time. They run in parallel.
 soak-vault: program ## test: Renew certificates from a real Vault for 15 minutes, 10 of them sealed
 	$(WITH_NATS) && VAULT="$$(.ci/vault)" && export VAULT \
-	  && $(CARGO) test --workspace --locked --test vault -- --ignored --nocapture lasting
+	  && $(CARGO_TEST) --workspace --test vault -- --ignored --nocapture lasting::
 
 # It installs PuppetDB with 150 packages.
 test-puppetdb: program ## test: Test `antiphon find` with a real PuppetDB, which it installs from Debian (root)
@@ -72,4 +72,4 @@ test-puppetdb: program ## test: Test `antiphon find` with a real PuppetDB, which
 
 test-console: program ## test: Test the console in a headless Chromium, on a lab with failures
 	$(WITH_NATS) && CONSOLE_TOOLS="$$(.ci/console-tools)" && export CONSOLE_TOOLS \
-	  && $(CARGO) test --workspace --locked --test console $(TEST_FLAGS)
+	  && $(CARGO_TEST) --workspace --test console $(TEST_FLAGS)

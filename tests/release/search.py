@@ -93,7 +93,7 @@ def search_worlds(part: Part, options: argparse.Namespace) -> None:
 
 
 def search_lies(part: Part, options: argparse.Namespace) -> None:
-    test = [*shlex.split(options.mutants), "a_malicious_region", "--", "--nocapture"]
+    test = [*shlex.split(options.mutants), "--", "a_malicious_region", "--nocapture"]
     while part.seconds_left():
         run = part.run(["env", f"LIAR_FROM={options.seed + part.tried}", f"LIAR_SEEDS={BATCH}", *test])
         seeds = re.findall(r"\bseed (\d+): ", run.output)

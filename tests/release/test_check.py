@@ -10,13 +10,18 @@ import time
 import unittest
 from pathlib import Path
 
-from check.steps import BUILD, GATE, LANES, PLATFORMS, PROGRAM, STEPS
+from check.steps import CACHES, GATE, PLATFORMS, PROGRAM, STEPS, Kind
+from check.steps import PACKAGE_PROGRAM as BUILD
 
 ROOT = Path(__file__).resolve().parents[2]
 NAMES = [step.name for step in STEPS]
 GATE_NAMES = [step.name for step in GATE]
-MAKEFILE = f"""{" ".join(NAMES)}:
-\t@echo $@ >>target/ran; if [ -e target/$@.sh ]; then sh target/$@.sh; fi
+KINDS = {step.name: step.kind for step in CACHES + STEPS}
+# The steps that read the whole tree. They are quick.
+READERS = ["check", "test-release-check", "test-manual"]
+MAKEFILE = f"""{" ".join(KINDS)}:
+\t@echo $@ >>target/ran; echo +$@ >>target/events; if [ -e target/$@.sh ]; then sh target/$@.sh; fi
+\t@echo -$@ >>target/events
 """
 
 
@@ -36,6 +41,7 @@ class ReleaseCheck(unittest.TestCase):
         subprocess.run(["git", *author, *arguments], cwd=self.folder, check=True, capture_output=True)
 
     def commit(self, name, text):
+        (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
         (self.folder / name).write_text(text)
         self.git("add", ".")
         self.git("commit", "-m", name)
@@ -44,14 +50,14 @@ class ReleaseCheck(unittest.TestCase):
         (self.folder / f"target/{step}.sh").write_text(script)
 
     def check(self, *arguments, **variables):
-        """Returns the exit code and the steps that ran, in the order of the table."""
+        """Returns the exit code and the steps of the table that ran, in its order."""
         ran = self.folder / "target/ran"
         ran.write_text("")
         environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/release"), **variables}
         command = [sys.executable, "-B", "-m", "check", *arguments]
         done = subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, text=True)
         self.output = done.stdout + done.stderr
-        return done.returncode, sorted(ran.read_text().split(), key=NAMES.index)
+        return done.returncode, sorted((name for name in ran.read_text().split() if name in NAMES), key=NAMES.index)
 
     def test_failed_step_fails_the_run_and_is_the_only_one_repeated(self):
         self.recipe("test-real", "exit 1")
@@ -64,16 +70,30 @@ class ReleaseCheck(unittest.TestCase):
         self.recipe("sim", "exit 77")
         self.recipe("test-real", "echo 'skipped: needs sshd'")
         self.assertEqual(self.check("--excuse", "sim"), (1, GATE_NAMES))
-        self.assertEqual(self.check("--excuse", "test-real"), (1, ["test-real", "sim"]))
+        self.assertEqual(self.check("--excuse", "test-real"), (1, ["sim", "test-real"]))
         self.assertEqual(self.check("--excuse", "test-real", "sim")[0], 0)
         self.assertRegex(self.output, r"sim +skipped, excused")
 
-    def test_changed_document_repeats_its_readers_and_changed_code_repeats_all(self):
+    def repeated_after(self, path):
+        """Changes a file. Returns the steps that run again, without those that read the whole tree."""
+        self.commit(path, "one line")
+        code, ran = self.check()
+        self.assertEqual((code, [name for name in ran if name in READERS]), (0, READERS), path)
+        return {name for name in ran if name not in READERS}
+
+    def test_change_repeats_only_the_steps_that_use_the_file(self):
         self.check()
-        self.commit("README.md", "text")
-        self.assertEqual(self.check(), (0, [step.name for step in GATE if step.reads_documents]))
-        self.commit("main.rs", "code")
-        self.assertEqual(self.check(), (0, GATE_NAMES))
+        real = {"test", "test-real", "test-upgrade", "test-regions", "test-sites", "soak-real"}
+        real |= {"test-buckets", "test-choria", "test-causes"}
+        self.assertEqual(self.repeated_after("tests/real/audit.rs"), real)
+        self.assertEqual(self.repeated_after("tests/network/lines/site.py"), {"test-chaos", "test-network"})
+        self.assertEqual(self.repeated_after("bench/README.md"), set())
+        self.assertLess(real, self.repeated_after("docs/regions.md"))
+
+    def test_change_of_the_product_or_of_an_unlisted_file_repeats_all_steps(self):
+        self.check()
+        for path in ["crates/core/src/gateway/tests/random.rs", "tests/new/run"]:
+            self.assertEqual(self.repeated_after(path), set(GATE_NAMES) - set(READERS), path)
 
     def test_single_step_gets_the_shipped_program_and_no_shortcut(self):
         self.recipe("test-chaos", 'grep shipped "$ANTIPHON" && [ -z "$CHAOS_SEEDS" ]')
@@ -107,13 +127,37 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(self.check("--steps", "fuzz"), (1, ["fuzz"]))
         self.assertRegex(self.output, r"fuzz +failed")
 
-    def test_lanes_run_side_by_side_and_a_signal_ends_all(self):
-        names = [lane[0].name for lane in LANES]
+    def test_failed_build_stops_only_the_steps_that_need_it(self):
+        self.recipe("build-previous", "exit 1")
+        self.recipe("build-choria", "exit 77")
+        self.assertEqual(self.check(), (1, [name for name in GATE_NAMES if name != "test-upgrade"]))
+        self.assertIn("test-upgrade: not run, because build-previous did not pass", self.output)
+
+    def test_builds_come_first_and_only_steps_of_one_kind_overlap(self):
+        packing = {step.name for step in STEPS if step.packs}
+        self.check("--cores", "4")
+        widths = {Kind.BUILDS: 1, Kind.COMPUTES: 2, Kind.NEEDS_QUIET: 1, Kind.WAITS: 4}
+        running, begun = set(), []
+        for event in (self.folder / "target/events").read_text().split():
+            name = event[1:]
+            if event.startswith("-"):
+                running.remove(name)
+                continue
+            running.add(name)
+            begun.append(KINDS[name])
+            self.assertEqual({KINDS[other] for other in running}, {KINDS[name]}, running)
+            self.assertLessEqual(len(running), widths[KINDS[name]], running)
+            self.assertLessEqual(len(running & packing), 1, running)
+        self.assertEqual(begun, sorted(KINDS[step.name] for step in CACHES + GATE))
+        self.assertRegex(self.output, r"This run took \S+ on 4 cores, of which the builds took")
+
+    def test_waiting_steps_run_side_by_side_and_a_signal_ends_all(self):
+        names = ["test-package", "test-chaos", "test-vault"]
         for name in names:
             self.recipe(
                 name, f"trap 'touch target/{name}.ended; exit' TERM; touch target/{name}.began; sleep 600 & wait"
             )
-        command = [sys.executable, "-B", "-m", "check"]
+        command = [sys.executable, "-B", "-m", "check", "--cores", "3", "--steps", *names]
         environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/release")}
         process = subprocess.Popen(command, cwd=self.folder, env=environment, stderr=subprocess.PIPE, text=True)
         self.addCleanup(process.terminate)
@@ -141,4 +185,4 @@ class ReleaseCheck(unittest.TestCase):
         checks = {target for target in targets if target.startswith(("test", "check", "soak"))}
         parts_of_steps = {"test-all", "test-quick", "test-choria-smoke", "check-scripts", "check-workflows"}
         self.assertEqual(checks - set(NAMES), parts_of_steps)
-        self.assertLessEqual(set(NAMES), targets)
+        self.assertLessEqual(set(KINDS), targets)

@@ -1,6 +1,7 @@
 """Runs the steps that have not passed yet, or the named ones, and prints one table."""
 
 import argparse
+import os
 import signal
 import sys
 from datetime import timedelta
@@ -8,7 +9,7 @@ from datetime import timedelta
 from . import results
 from .run import SHIPPED, current_commit
 from .schedule import run_all
-from .steps import BUILD, GATE, PLATFORMS, STEPS, Step
+from .steps import GATE, PACKAGE_PROGRAM, PLATFORMS, STEPS, Kind, Step
 
 
 def main() -> int:
@@ -17,13 +18,16 @@ def main() -> int:
     for option, meaning in [("--steps", "run only these, even if they passed"), ("--excuse", "these may be skipped")]:
         parser.add_argument(option, nargs="*", default=[], choices=names, metavar="STEP", help=meaning)
     parser.add_argument("--platforms", action="store_true", help="check the platforms instead of the gate")
+    parser.add_argument("--cores", type=int, default=len(os.sched_getaffinity(0)), help="schedule for this many cores")
     options = parser.parse_args()
+    if options.cores < 1:
+        parser.error(f"--cores must be at least 1, found {options.cores}")
     group = PLATFORMS if options.platforms else GATE
 
     commit = current_commit()
     results.FOLDER.mkdir(parents=True, exist_ok=True)
     if not SHIPPED.exists():
-        results.forget(BUILD)
+        results.forget(PACKAGE_PROGRAM)
     if options.steps:
         selected = [step for step in STEPS if step.name in options.steps]
     else:
@@ -31,18 +35,20 @@ def main() -> int:
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
-        run_all(selected)
+        seconds = run_all(selected, options.cores)
     except KeyboardInterrupt:
         print("interrupted: the same command resumes", file=sys.stderr)
         return 130
 
     print_table([step for step in STEPS if step in group or step in selected], options.excuse)
+    total, builds = (timedelta(seconds=round(part)) for part in (sum(seconds.values()), seconds[Kind.BUILDS]))
+    print(f"\nThis run took {total} on {options.cores} cores, of which the builds took {builds}")
     open_steps = [step for step in group if not is_settled(step, options.excuse)]
     goal = "all platforms" if options.platforms else "a release"
     if open_steps:
-        print(f"\n{commit} is not ready for {goal}: {len(open_steps)} of {len(group)} steps have not passed")
+        print(f"{commit} is not ready for {goal}: {len(open_steps)} of {len(group)} steps have not passed")
     else:
-        print(f"\n{commit} is ready for {goal}")
+        print(f"{commit} is ready for {goal}")
     return 0 if all(is_settled(step, options.excuse) for step in selected) else 1
 
 

@@ -7,6 +7,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Literal
 
+from .inputs import area_of
 from .steps import Step
 
 FOLDER = Path("target/release-check")
@@ -30,15 +31,10 @@ def git(*arguments: str) -> str:
 
 
 def inputs_of(step: Step) -> str:
-    """Returns a checksum of the committed files, without documents unless the step reads them."""
-    entries = git("ls-tree", "-r", "HEAD").splitlines()
-    read = [entry for entry in entries if step.reads_documents or not is_document(entry.partition("\t")[2])]
-    return hashlib.sha256("\n".join(read).encode()).hexdigest()
-
-
-def is_document(path: str) -> bool:
-    # Tests in most steps compare output with the schemas, so these count as code.
-    return path.endswith((".md", ".md.in")) or (path.startswith("docs/") and not path.startswith("docs/schemas/"))
+    """Returns a checksum of the committed files that a step depends on."""
+    entries = git("ls-tree", "-r", "-z", "HEAD").split("\0")
+    read = [entry for entry in entries if (area := area_of(entry.partition("\t")[2])) is None or area in step.inputs]
+    return hashlib.sha256("\0".join(read).encode()).hexdigest()
 
 
 def load(step: Step) -> Result | None:

@@ -8,7 +8,7 @@ import sys
 import time
 
 from . import results
-from .steps import BUILD, PROGRAM, Step
+from .steps import PACKAGE_PROGRAM, PROGRAM, Step
 
 # A copy of the program, because other targets build it again with other profiles.
 SHIPPED = results.FOLDER / "antiphon"
@@ -41,7 +41,7 @@ async def run(step: Step) -> None:
     outcome = OUTCOMES.get(await make(step), "failed")
     if current_commit() != commit:
         sys.exit(f"the commit changed while {step.name} ran: run release-check again")
-    if step == BUILD and outcome == "passed":
+    if step is PACKAGE_PROGRAM and outcome == "passed":
         shutil.copy(PROGRAM, SHIPPED)
     results.store(step, results.Result(outcome, round(time.monotonic() - begun), commit, results.inputs_of(step)))
     print(f"{step.name}: {outcome}", file=sys.stderr)
@@ -49,7 +49,7 @@ async def run(step: Step) -> None:
 
 async def make(step: Step) -> int:
     command = ["timeout", "--verbose", "--kill-after=30s", step.limit, ".ci/step", "make", step.name]
-    if step.needs_program:
+    if PACKAGE_PROGRAM in step.builds:
         command.append(f"ANTIPHON={SHIPPED}")
     environment = {name: value for name, value in os.environ.items() if not is_shortcut(name)}
     path = results.FOLDER / f"{step.name}.log"
