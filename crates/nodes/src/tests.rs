@@ -349,7 +349,7 @@ fn memory() -> usize {
 }
 
 #[test]
-#[ignore = "a measurement, which prints its results"]
+#[ignore = "needs a process to itself: make test-node-memory"]
 fn each_node_takes_little_memory() {
     let mut list = list_at(now(0));
     let collectives = &["mcollective".parse().unwrap()].into();
