@@ -6,5 +6,6 @@ mod architecture;
 mod causes;
 mod dependencies;
 mod real;
+mod support;
 mod tasks;
 mod traces;

@@ -67,7 +67,8 @@ pub(crate) async fn empty_policy(bench: &mut Bench) {
     fs::write(&file, "[default]\n").unwrap();
     assert!(run(&["gateway", "reload", "--admin", &admin]).await.status.success());
     let status = run(&["status", "--admin", &admin]).await;
-    assert!(!String::from_utf8_lossy(&status.stdout).contains("was empty"), "{status:?}");
+    let shown = String::from_utf8_lossy(&status.stdout);
+    assert!(shown.contains("us-2") && !shown.contains("was empty"), "{status:?}");
     original.restore();
     bench.start_again("us-2");
 }

@@ -16,9 +16,8 @@ use antiphon_lab::{
     wait,
 };
 use serde_json::Value;
-use tempfile::TempDir;
 
-use crate::Peer;
+use crate::{Folder, MACHINE, Peer, Turn, assert_no_crash, document};
 
 /// The time limit for each operation of the lab.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -26,11 +25,12 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// The keys of all labs. Each lab would otherwise spend a second on RSA keys.
 static KEYS: LazyLock<KeyCache> = LazyLock::new(KeyCache::default);
 
-/// A running lab. All its processes stop when this is dropped.
+/// A running lab. All its processes stop when this is dropped. If the test fails, their logs are kept.
 pub struct Fabric {
     /// The lab.
     pub lab: Lab,
-    folder: TempDir,
+    folder: Folder,
+    _turn: Turn,
 }
 
 impl Fabric {
@@ -39,7 +39,8 @@ impl Fabric {
     /// # Panics
     /// If the lab does not come up.
     pub async fn up(adjust: impl FnOnce(&mut Options)) -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let turn = MACHINE.share().await;
+        let folder = Folder::create();
         let mut options = Options::new(&folder.path().join("lab"), &program());
         options.nodes = 2;
         options.key_cache = Some(&*KEYS);
@@ -48,7 +49,7 @@ impl Fabric {
         adjust(&mut options);
         let progress = Arc::new(Terminal::default());
         let lab = Lab::up(&options, progress).await.expect("a lab");
-        let fabric = Self { lab, folder };
+        let fabric = Self { lab, folder, _turn: turn };
         fabric.whole().await;
         fabric
     }
@@ -95,12 +96,13 @@ impl Fabric {
     /// labels count, such as `kind="event"`.
     ///
     /// # Panics
-    /// If there is no such region, or if a sample is not a number.
+    /// If there is no such region, if none of its gateways answers, or if a sample is not a number.
     pub async fn metric(&self, region: &str, name: &str, labels: &[&str]) -> u64 {
-        let mut sum = 0;
+        let (mut sum, mut has_answer) = (0, false);
         for gateway in self.lab.region(region).expect("a region of that name").gateways() {
-            let page = http::get(gateway.http(), "/metrics").await.map(|answer| answer.body);
-            for line in page.unwrap_or_default().lines() {
+            let Some(page) = http::get(gateway.http(), "/metrics").await else { continue };
+            has_answer = true;
+            for line in page.body.lines() {
                 let Some((sample, value)) = line.rsplit_once(' ') else { continue };
                 let is_wanted = sample.split('{').next() == Some(name)
                     && labels.iter().all(|label| sample.contains(label));
@@ -109,6 +111,7 @@ impl Fabric {
                 }
             }
         }
+        assert!(has_answer, "no gateway of {region} answers with {name}");
         sum
     }
 
@@ -245,9 +248,7 @@ impl Fabric {
     pub async fn answers(&self, command: &[&str]) -> BTreeMap<String, u32> {
         let dir = self.lab.dir().display().to_string();
         let output = run(&[command, &["--lab", &dir, "-o", "json"]].concat()).await;
-        let text = String::from_utf8_lossy(&output.stdout);
-        let value: Value = serde_json::from_str(&text)
-            .unwrap_or_else(|_| panic!("{text} {}", String::from_utf8_lossy(&output.stderr)));
+        let value = document(&output);
         let mut answers = BTreeMap::new();
         for reply in value["replies"].as_array().expect("a list of replies") {
             let sender = reply["sender"].as_str().expect("a sender").to_owned();
@@ -270,11 +271,13 @@ pub fn even_costs() -> toml::Table {
 /// Runs the `antiphon` binary.
 ///
 /// # Panics
-/// If the binary cannot be started.
+/// If the binary cannot be started, or crashes.
 pub async fn run(arguments: &[&str]) -> Output {
     let mut command = tokio::process::Command::new(program());
     command.args(arguments).kill_on_drop(true);
-    command.output().await.expect("the antiphon binary runs")
+    let output = command.output().await.expect("the antiphon binary runs");
+    assert_no_crash(&output);
+    output
 }
 
 /// Returns a gateway's drops and local requests, by reason.
@@ -283,7 +286,7 @@ pub async fn run(arguments: &[&str]) -> Output {
 /// If the gateway does not answer.
 pub async fn drops(gateway: &Gateway) -> BTreeMap<String, u64> {
     let output = run(&["drops", "--admin", &gateway.admin(), "-o", "json"]).await;
-    let value: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    let value = document(&output);
     let mut drops = BTreeMap::new();
     for one in value["drops"].as_array().expect("a list of drops") {
         let reason = one["reason"].as_str().expect("a reason").to_owned();
@@ -302,7 +305,7 @@ pub async fn drops(gateway: &Gateway) -> BTreeMap<String, u64> {
 /// If the gateway does not answer.
 pub async fn collectives(gateway: &Gateway) -> Vec<Value> {
     let output = run(&["collectives", "--admin", &gateway.admin(), "-o", "json"]).await;
-    let value: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    let value = document(&output);
     value["collectives"].as_array().expect("a list of collectives").clone()
 }
 

@@ -4,11 +4,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     path::PathBuf,
+    process::Output,
     time::Duration,
 };
 
 use antiphon_lab::wait;
-use antiphon_tests::{Fabric, run};
+use antiphon_tests::{Fabric, document, run};
 use serde_json::Value;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -50,13 +51,15 @@ async fn answered(fabric: &Fabric) {
     assert!(wait::until(PATIENCE, complete).await.is_some(), "not all nodes answer");
 }
 
-/// Returns the events that `antiphon audit` shows.
-async fn events(fabric: &Fabric, options: &[&str]) -> Vec<Value> {
+async fn audit(fabric: &Fabric, options: &[&str]) -> Output {
     let dir = fabric.lab.dir().display().to_string();
     let fixed = ["audit", "--lab", &dir, "--limit", "1000", "-o", "json"];
-    let output = run(&[&fixed, options].concat()).await;
-    let document: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-    document["events"].as_array().cloned().unwrap_or_default()
+    run(&[&fixed, options].concat()).await
+}
+
+/// Returns the events that `antiphon audit` shows.
+async fn events(fabric: &Fabric, options: &[&str]) -> Vec<Value> {
+    document(&audit(fabric, options).await)["events"].as_array().expect("a list").clone()
 }
 
 /// Returns how often each request to the agent `rpcutil` appears.
@@ -134,7 +137,10 @@ mod smoke {
         let count =
             |key: &str, value: Value| events.iter().filter(|event| event[key] == value).count();
         assert_eq!((count("unexpected", true.into()), count("event", "gap".into())), (2, 1));
-        assert!(requests(&fabric, &["--region", "us"]).await.is_empty(), "us gives no access");
+        let refused = audit(&fabric, &["--region", "us"]).await;
+        let reason = String::from_utf8_lossy(&refused.stderr);
+        assert!(reason.contains("no gateway gave access to its audit log"), "{refused:?}");
+        assert!(refused.status.code() == Some(2) && refused.stdout.is_empty(), "{refused:?}");
     }
 }
 
@@ -156,8 +162,7 @@ async fn a_search_shows_whole_requests_and_names_a_gateway_that_stopped() {
     let search = async |options: &[&str]| {
         let fixed = ["audit", "--lab", &dir, "--agent", "rpcutil", "--limit", "1", "-o", "json"];
         let output = run(&[&fixed, options].concat()).await;
-        let document: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        (output.status.code(), document)
+        (output.status.code(), document(&output))
     };
 
     // Both gateways of a region have a part of both batches. Those of us hear each other's.

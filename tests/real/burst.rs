@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antiphon_broker::Monitors;
 use antiphon_lab::{http, wait};
-use antiphon_tests::{Caller, Fabric, Peer, echo, pong};
+use antiphon_tests::{Caller, Fabric, MACHINE, Peer, echo, pong};
 use antiphon_wire::Transport;
 use bytes::Bytes;
 use serde_json::Value;
@@ -38,6 +38,7 @@ async fn burst(fabric: &Fabric, number: u64, count: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_burst_of_replies_arrives_whole() {
+    let _alone = MACHINE.reserve().await;
     let fabric = Fabric::up(|options| {
         options.regions = 2;
         options.nodes = 0;
@@ -118,6 +119,7 @@ async fn monitor_that_does_not_answer_counts_as_none() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn first_burst_of_unknown_nodes_may_exceed_one_connection() {
+    let _alone = MACHINE.reserve().await;
     let fabric = without_monitors().await;
     let (mut client, mut node, answers) = ask_by_name(&fabric).await;
 
@@ -157,6 +159,7 @@ async fn slow_consumers(fabric: &Fabric) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn burst_that_loses_answers_loses_no_request_of_another_user() {
     const PINGS: &str = "mcollective.broadcast.agent.discovery";
+    let _alone = MACHINE.reserve().await;
     let fabric = without_monitors().await;
     let mut other_user = Peer::connect(&fabric.lab, "us").await;
     let mut far_node = Peer::connect(&fabric.lab, "eu").await;

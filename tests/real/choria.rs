@@ -15,7 +15,7 @@ use std::{
 };
 
 use antiphon_lab::{pki::Profile, process::Process, wait};
-use antiphon_tests::{Fabric, Load, Peer, pong, run, vector};
+use antiphon_tests::{Fabric, Load, MACHINE, Peer, pong, run, vector};
 use tokio::time::Instant;
 
 use crate::real::{buckets, events, regions::Operator};
@@ -266,6 +266,7 @@ mod smoke {
     #[ignore = "needs Choria's commands: make test-choria"]
     async fn choria_node_of_a_new_region_answers_callers_of_other_cas() {
         const NODE: &str = "choria.ap.example.net";
+        let _alone = MACHINE.reserve().await;
         let program =
             PathBuf::from(env::var_os("CHORIA").expect("CHORIA is the path of a program"));
         let mut operator = Operator::with_two_regions().await;

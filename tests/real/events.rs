@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_lab::Options;
-use antiphon_tests::{Fabric, Peer, drops, registration, run, vector};
+use antiphon_tests::{Fabric, MACHINE, Peer, drops, registration, run, vector};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -43,6 +43,7 @@ pub(crate) fn settle(options: &mut Options) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_registration_data_of_all_nodes_arrives() {
+    let _alone = MACHINE.reserve().await;
     let fabric = Fabric::up(settle).await;
     fabric.sends_events("eu", "us").await;
     let mut centre = Peer::connect(&fabric.lab, "us").await;

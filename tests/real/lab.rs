@@ -5,7 +5,7 @@ use std::process::Output;
 use std::time::Duration;
 
 use antiphon_lab::{Manifest, cli::status, wait};
-use antiphon_tests::program;
+use antiphon_tests::{MACHINE, program};
 use tokio::process::Command;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -27,6 +27,7 @@ fn text(output: &Output, code: i32) -> String {
 
 #[tokio::test]
 async fn demo_runs_the_job_of_the_readme_and_stores_nothing_for_the_user() {
+    let _turn = MACHINE.share().await;
     let home = tempfile::tempdir().unwrap();
 
     let shown = text(&run(home.path(), "lab demo").await, 0);
@@ -49,6 +50,7 @@ impl Drop for Running<'_> {
 /// Follows `docs/try.md`, in a smaller lab.
 #[tokio::test]
 async fn job_is_finished_after_lab_up_has_restarted_a_gateway_and_a_node() {
+    let _turn = MACHINE.share().await;
     let folder = tempfile::tempdir().unwrap();
     let (home, dir) = (folder.path(), folder.path().display());
     let _lab = Running(home);

@@ -11,7 +11,7 @@ use antiphon_lab::{
     relay::{Direction, Relay},
     wait,
 };
-use antiphon_tests::{Caller, Fabric, Peer, Stream, registration, run};
+use antiphon_tests::{Caller, Fabric, MACHINE, Peer, Stream, registration, run};
 use antiphon_wire::Transport;
 use serde_json::Value;
 use tokio::time::{Instant, interval};
@@ -70,6 +70,7 @@ async fn until_cut_off(fabric: &Fabric) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_registration_replaces_what_an_unreachable_region_missed() {
+    let _alone = MACHINE.reserve().await;
     let (fabric, mut centre) = up(|options| {
         options.regions = 3;
         options.nodes = 1;
@@ -109,6 +110,7 @@ async fn the_next_registration_replaces_what_an_unreachable_region_missed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_overtakes_events_that_wait_for_a_slow_region() {
+    let _alone = MACHINE.reserve().await;
     let (fabric, mut centre) = up(|options| {
         options.relayed = Relayed::Links;
         // The windows of several links would hold nearly all events, so that none waits.
@@ -168,6 +170,7 @@ async fn register_steadily(mut broker: Peer, stop: CancellationToken) -> usize {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_gateway_doubles_no_event_and_the_next_registration_replaces_the_lost_ones() {
+    let _alone = MACHINE.reserve().await;
     let (mut fabric, mut centre) = up(|_| {}).await;
     let stop = CancellationToken::new();
     let nodes = Peer::connect(&fabric.lab, "eu").await;

@@ -75,8 +75,8 @@ fn asked() -> BTreeSet<(String, PathBuf)> {
     let document = serde_yaml_ng::from_str(&fs::read_to_string(&rules).unwrap()).unwrap();
     let mut found = BTreeSet::new();
     expressions(&document, &rules, &mut found);
-    let dashboards = fs::read_dir(root.join("deploy/helm/antiphon/dashboards"));
-    for file in dashboards.into_iter().flatten().map(|entry| entry.unwrap().path()) {
+    let dashboards = fs::read_dir(root.join("deploy/helm/antiphon/dashboards")).unwrap();
+    for file in dashboards.map(|entry| entry.unwrap().path()) {
         let document = serde_json::from_str(&fs::read_to_string(&file).unwrap()).unwrap();
         expressions(&document, &file, &mut found);
     }

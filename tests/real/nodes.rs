@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_lab::wait;
-use antiphon_tests::{Fabric, Peer, program, run};
+use antiphon_tests::{Fabric, Peer, assert_no_crash, program, run};
 use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 
@@ -133,6 +133,7 @@ async fn playbook(fabric: &Fabric, set: &str) -> (Option<i32>, Value, String) {
     command.args(["playbook", "run", "-o", "json", "--lab"]).arg(fabric.lab.dir()).arg(file);
     command.env("XDG_STATE_HOME", fabric.folder()).kill_on_drop(true);
     let output = tokio::time::timeout(PATIENCE, command.output()).await.unwrap().unwrap();
+    assert_no_crash(&output);
     let report = serde_json::from_slice(&output.stdout).unwrap_or_default();
     (output.status.code(), report, String::from_utf8_lossy(&output.stderr).into_owned())
 }

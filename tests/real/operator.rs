@@ -225,7 +225,7 @@ async fn drained(fabric: &mut Fabric) {
     let eu = fabric.lab.gateway("eu-1").unwrap();
     until(eu, &["links"], 0, "us-1").await;
     let links = at(eu, &["links", "--filter", "gateway=us-2", "--state", "up"]).await;
-    assert!(!links.out.contains("us-2"), "{}", links.out);
+    assert!(links.code == Some(0) && !links.out.contains("us-2"), "{}{}", links.out, links.error);
     until(eu, &["regions", "--region", "us"], 0, "1/").await;
     lists(eu).await;
     shown::in_state(eu, "drained").await;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_lab::{Relayed, wait};
-use antiphon_tests::{Fabric, Stream, even_costs, run};
+use antiphon_tests::{Fabric, MACHINE, Stream, even_costs, run};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -53,6 +53,7 @@ mod smoke {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_killed_gateway_costs_little_and_doubles_nothing() {
+        let _alone = MACHINE.reserve().await;
         let mut fabric = Fabric::up(|options| options.regions = 2).await;
         // On a busy machine, one unoptimised gateway cannot carry the usual stream. Pings would then
         // wait behind a growing backlog, and miss their timeout.
@@ -81,6 +82,7 @@ mod long {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_cut_and_a_silent_link_are_routed_around_and_used_again() {
+        let _alone = MACHINE.reserve().await;
         let fabric = Fabric::up(|options| {
             options.relayed = Relayed::Links;
             options.gateway_settings = even_costs();

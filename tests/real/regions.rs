@@ -9,7 +9,7 @@ mod site;
 use std::{collections::BTreeMap, fs, time::Duration};
 
 use antiphon_lab::{pki::Profile, wait};
-use antiphon_tests::{Caller, Peer, run};
+use antiphon_tests::{Caller, MACHINE, Peer, assert_no_crash, run};
 use antiphon_wire::Transport;
 use tokio::time::Instant;
 
@@ -22,6 +22,7 @@ const ALL: [&str; 6] = ["eu-1", "eu-2", "us-1", "us-2", "ap-1", "ap-2"];
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "a minute of load: make test-regions"]
 async fn tasks_of_a_first_year_need_no_restart_and_lose_nothing() {
+    let _alone = MACHINE.reserve().await;
     let mut operator = Operator::with_two_regions().await;
     let untouched = files_and_processes(&mut operator);
 
@@ -123,6 +124,7 @@ async fn is_shut_out(operator: &Operator, name: &str) {
         operator.links(name).await
     );
     let asked = operator.shell(name, "antiphon status --gateway eu-1 --timeout 1s").await;
+    assert_no_crash(&asked);
     assert!(!asked.status.success() && asked.stdout.is_empty(), "{name} gets a report of eu-1");
 }
 
@@ -178,6 +180,7 @@ async fn names_a_gateway_that_is_down(operator: &mut Operator) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "make test-regions"]
 async fn a_region_is_renamed_as_the_manual_describes() {
+    let _alone = MACHINE.reserve().await;
     let mut operator = Operator::with_two_regions().await;
     operator.follow("add-region").await;
     operator.until_linked(&ALL).await;

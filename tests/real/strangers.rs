@@ -65,7 +65,8 @@ async fn a_gateway_of_another_fabric_is_refused_and_counted() {
     assert!(status.contains("wrong-fabric"), "{status}");
     for gateway in fabric.gateways() {
         let known = run(&["gateways", "--admin", &gateway.admin()]).await;
-        assert!(!String::from_utf8_lossy(&known.stdout).contains("us-9"));
+        let known = String::from_utf8_lossy(&known.stdout);
+        assert!(known.contains(gateway.name()) && !known.contains("us-9"), "{known}");
     }
     fabric.conserved().await;
 }

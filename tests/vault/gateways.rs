@@ -94,7 +94,7 @@ async fn links_outlive_the_certificates_of_vault_and_trouble_is_told() {
         assert!(log.contains("is sealed or not set up"), "{log}");
     }
     vault.unseal().await;
-    all(&fabric, |_, status| status["enrolment"]["trouble"] == Value::Null).await;
+    all(&fabric, |_, status| status.is_object() && status["enrolment"]["trouble"].is_null()).await;
     fabric.whole().await;
     assert_eq!(fabric.ping("us").await.len(), 2);
     fabric.conserved().await;

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, time::Duration};
 
 use antiphon_lab::{Gateway, names::FABRIC, wait};
 use antiphon_testkit::pki::{Authority, Subject, serial_of};
-use antiphon_tests::{Fabric, Load, even_costs, run};
+use antiphon_tests::{Fabric, Load, MACHINE, even_costs, run};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use toml::Table;
@@ -53,6 +53,7 @@ async fn under_load(fabric: &Fabric, requests: u64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_export_and_a_revocation_under_load_lose_and_double_nothing() {
+    let _alone = MACHINE.reserve().await;
     let mut fabric = Fabric::up(|options| {
         (options.nodes, options.v2_nodes) = (1, 1);
         options.gateway_settings = even_costs();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antiphon_lab::{pki::Profile, wait};
-use antiphon_tests::{Fabric, Load};
+use antiphon_tests::{Fabric, Load, MACHINE};
 
 use crate::real::long::rolling::RATE;
 
@@ -26,6 +26,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// connection use the same certificate, so both are set up again each time.
 #[tokio::test(flavor = "multi_thread")]
 async fn certificates_replaced_fifty_times_under_load_lose_and_double_nothing() {
+    let _alone = MACHINE.reserve().await;
     let fabric = Fabric::up(|options| {
         options.regions = 2;
         options.gateways = 1;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antiphon_lab::{Relayed, relay::Direction};
-use antiphon_tests::{Fabric, Load};
+use antiphon_tests::{Fabric, Load, MACHINE};
 
 /// The number of requests a second.
 pub(crate) const RATE: u32 = 200;
@@ -12,6 +12,7 @@ const DELAY: Duration = Duration::from_millis(5);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gateways_restarted_one_after_another_lose_and_double_nothing() {
+    let _alone = MACHINE.reserve().await;
     let mut fabric = Fabric::up(|options| {
         options.regions = 2;
         options.relayed = Relayed::LinksAndBrokers;

@@ -107,7 +107,8 @@ async fn deploy_shop(folder: &Path) {
         heard.contains("1 of 2 nodes failed in eu and us (allowed: 0); n3.eu.example.net"),
         "{heard}"
     );
-    let (_, shown) = run(folder, "playbook show -o json").await;
+    let (output, shown) = run(folder, "playbook show -o json").await;
+    assert!(antiphon_tests::document(&output).is_object());
     assert!(!shown.contains(&hook.url()) && !said.contains(&hook.url()), "the address is a secret");
 }
 

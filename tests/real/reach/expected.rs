@@ -129,5 +129,5 @@ async fn region_whose_nodes_stop_in_order_is_empty() {
 
     until(&user, "ping", 0, "").await;
     let (_, status) = at(&fabric, "us-1", "status").await;
-    assert!(!status.contains("suddenly"), "{status}");
+    assert!(status.contains("links") && !status.contains("suddenly"), "{status}");
 }

@@ -178,7 +178,7 @@ async fn gateways_that_read_only_their_own_servers_keep_one_list() {
         until_listed(&fabric, gateway, 13).await;
     }
     let (_, check) = at(&fabric, "us-1", "check").await;
-    assert!(!check.contains("load balancer"), "{check}");
+    assert!(check.contains("checks:") && !check.contains("load balancer"), "{check}");
 
     stop(&mut fabric, "us-3").await;
     let unread = wait::until(PATIENCE, async || {

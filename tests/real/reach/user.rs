@@ -8,7 +8,7 @@ use std::{
 };
 
 use antiphon_lab::{relay::Relay, wait};
-use antiphon_tests::{Fabric, program};
+use antiphon_tests::{Fabric, assert_no_crash, program};
 use tokio::{process::Command, time::timeout};
 
 use super::PATIENCE;
@@ -125,6 +125,7 @@ impl User {
     pub(crate) async fn run(&self, line: &str) -> Ended {
         let output =
             timeout(PATIENCE, self.command(&[], line).output()).await.expect(line).unwrap();
+        assert_no_crash(&output);
         let text = |bytes| String::from_utf8(bytes).unwrap();
         Ended { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
     }

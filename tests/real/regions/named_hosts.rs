@@ -4,7 +4,7 @@ use std::fs;
 
 use antiphon_lab::wait;
 use antiphon_testkit::pki::{Authority, Subject};
-use antiphon_tests::Peer;
+use antiphon_tests::{MACHINE, Peer};
 use antiphon_wire::Transport;
 use tokio::time::Instant;
 use toml::Table;
@@ -139,6 +139,7 @@ async fn assert_check_passes_without_certificate(operator: &Operator) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "make test-regions"]
 async fn named_hosts_adopt_a_list_without_losing_a_request() {
+    let _alone = MACHINE.reserve().await;
     let mut operator = with_gateways(&STAYING).await;
     let load = operator.load(&["eu", "us"]).await;
 

@@ -8,6 +8,7 @@ use super::*;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "a minute of load: make test-regions"]
 async fn keys_machines_and_cas_are_replaced_without_a_loss() {
+    let _alone = MACHINE.reserve().await;
     let mut operator = Operator::with_two_regions().await;
     operator.succeed("eu-1", "cp acme.regions first.regions").await;
     let load = operator.load(&["eu", "us"]).await;
@@ -108,6 +109,7 @@ async fn rebuild_a_machine(operator: &mut Operator) {
     operator.follow("rebuild").await;
     operator.until_linked(&STAYING).await;
     let checked = operator.succeed("eu-1", "antiphon check -o json || true").await;
+    assert!(checked.contains("\"problems\""), "the command printed no result: {checked}");
     assert!(!checked.contains(cause) && !checked.contains("cannot verify"), "{checked}");
 }
 

@@ -13,7 +13,7 @@ use antiphon_testkit::{
     nats::{NatsServer, tls_section},
     pki::{Authority, Subject},
 };
-use antiphon_tests::{Fabric, program};
+use antiphon_tests::{Fabric, document, program};
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -252,7 +252,7 @@ impl Star {
     }
 
     pub(super) async fn json(&self, at: &str, line: &str) -> Value {
-        serde_json::from_slice(&self.shell(at, line).await.stdout).unwrap_or_default()
+        document(&self.shell(at, line).await)
     }
 
     /// Waits until `antiphon status` at a gateway prints what the function accepts.
