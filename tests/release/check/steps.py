@@ -75,10 +75,7 @@ GATE = [
     Step("test-node-memory", Kind.COMPUTES, builds=(QUICK_TESTS,)),
     Step("test-simulations", Kind.COMPUTES, {Area.SIM_TESTS}, (SIMULATIONS,)),
     Step("sim", Kind.COMPUTES, {Area.SIM_TESTS}, (SIMULATIONS,)),
-    # These three link the program again.
-    Step("test-rpm", Kind.COMPUTES, MACHINES, FABRIC, packs=True),
     Step("test-deb", Kind.COMPUTES, MACHINES, (PACKAGE_PROGRAM,), packs=True),
-    Step("test-image", Kind.COMPUTES, MACHINES, FABRIC, packs=True),
     Step("test-release", Kind.COMPUTES, RELEASE | CHART, (PACKAGE_PROGRAM,), packs=True),
     Step("test-publish", Kind.COMPUTES, RELEASE | CHART, (PACKAGE_PROGRAM,), packs=True),
     Step("test", Kind.NEEDS_QUIET, RUST_TESTS, (*FABRIC, QUICK_TESTS)),
@@ -89,6 +86,9 @@ GATE = [
     Step("soak-real", Kind.NEEDS_QUIET, WORKSPACE, RUST_FABRIC),
     Step("test-buckets", Kind.NEEDS_QUIET, WORKSPACE | {Area.SIM_TESTS}, (*RUST_FABRIC, SIMULATIONS)),
     Step("test-choria-cluster", Kind.NEEDS_QUIET, MACHINES | {Area.CHORIA}, (PACKAGE_PROGRAM, CHORIA), packs=True),
+    # These two link the program again before they run it, so they cannot wait beside others.
+    Step("test-rpm", Kind.NEEDS_QUIET, MACHINES, FABRIC, packs=True),
+    Step("test-image", Kind.NEEDS_QUIET, MACHINES, FABRIC, packs=True),
     Step("test-choria", Kind.WAITS, WORKSPACE | MACHINES | {Area.CHORIA}, (*RUST_FABRIC, CHORIA), packs=True),
     Step("test-package", Kind.WAITS, MACHINES, FABRIC, packs=True),
     Step("test-puppet", Kind.WAITS, MACHINES | {Area.PUPPET}, FABRIC, packs=True),
