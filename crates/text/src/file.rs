@@ -46,7 +46,13 @@ pub fn read_text_of(path: &Path, kind: FileKind) -> io::Result<Text> {
 /// Returns an error if the file cannot be read, or if a line has bytes that are not text in UTF-8 or
 /// UTF-16. The message names the first such line.
 pub fn read_sound_text(path: &Path) -> io::Result<String> {
-    read_text(path)?.sound().map_err(|problem| io::Error::new(io::ErrorKind::InvalidData, problem))
+    read_sound_text_of(path, FileKind::Data)
+}
+
+/// Reads a text file like [`read_sound_text`], with the limit for its kind.
+pub fn read_sound_text_of(path: &Path, kind: FileKind) -> io::Result<String> {
+    let text = read_text_of(path, kind)?;
+    text.sound().map_err(|problem| io::Error::new(io::ErrorKind::InvalidData, problem))
 }
 
 impl Text {

@@ -14,12 +14,12 @@ mod toml;
 mod value;
 mod yaml;
 
-pub use file::{Text, UNDECODABLE, read_sound_text, read_text, read_text_of};
+pub use file::{Text, UNDECODABLE, read_sound_text, read_sound_text_of, read_text, read_text_of};
 pub use limit::{FileKind, read_bytes};
 pub use replace::replace_file;
 pub use toml::{PATTERNS_IN_TOML, control_character, line_at, toml_problem};
 pub use value::untyped_value;
 pub use yaml::{
-    Yaml, YamlError, YamlKey, YamlLimits, YamlNode, YamlToken, merged, yaml_documents,
-    yaml_documents_within, yaml_tokens,
+    Yaml, YamlError, YamlKey, YamlLimits, YamlNode, YamlToken, merged, only_yaml_document,
+    yaml_documents, yaml_documents_within, yaml_tokens,
 };

@@ -10,8 +10,10 @@ use std::{
 /// The content of a file, which decides how large it may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
-    /// A configuration or a policy.
+    /// A configuration, a policy or a scenario.
     Settings,
+    /// The inputs of a task. Nodes accept only a tenth of this limit, but a file may have comments.
+    Inputs,
     /// Certificates or a key.
     Certificates,
     /// Lists of revoked certificates.
@@ -33,6 +35,7 @@ impl FileKind {
     const fn bytes_max(self) -> u64 {
         match self {
             Self::Settings => 2 << 20,
+            Self::Inputs => 1 << 20,
             // One file may contain a CA and its CRL.
             Self::Certificates | Self::Crl => 16 << 20,
             Self::Data => 128 << 20,

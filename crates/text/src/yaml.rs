@@ -9,7 +9,7 @@ mod typed;
 
 use serde_json::{Map, Value};
 
-pub use documents::{YamlLimits, yaml_documents, yaml_documents_within};
+pub use documents::{YamlLimits, only_yaml_document, yaml_documents, yaml_documents_within};
 pub use events::{YamlToken, yaml_tokens};
 
 use crate::untyped_value;

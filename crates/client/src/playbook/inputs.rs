@@ -5,9 +5,12 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use antiphon_playbook::{Origin, Playbook};
-use antiphon_text::{Yaml, merged, read_sound_text, yaml_documents};
+use antiphon_text::{Yaml, YamlLimits, merged, read_sound_text, yaml_documents_within};
 
 use crate::environment::Environment;
+
+/// The limits on a file from which one key is read, with which the client needs less than 1 GiB.
+const YAML_LIMITS: YamlLimits = YamlLimits { items: 3_000_000, maps: 250_000 };
 
 /// The reason why an input could not be read from the source that the playbook names.
 #[derive(Debug, thiserror::Error)]
@@ -82,7 +85,7 @@ fn find(origin: &Origin, folder: &Path, environment: &Environment) -> Result<Str
 
 /// Returns the value at a dotted path in YAML or JSON, as it is written there.
 fn value_at(text: &str, path: &str) -> Result<String, String> {
-    let document = yaml_documents(text).next().ok_or("it is empty")?;
+    let document = yaml_documents_within(text, YAML_LIMITS).next().ok_or("it is empty")?;
     let mut value = document.map_err(|error| error.to_string())?.kind;
     for key in path.split('.') {
         value = member(value, key).ok_or_else(|| format!("it has no value {path:?}"))?;

@@ -455,3 +455,35 @@ async fn unanswered_start_is_neither_running_nor_not_run() {
         assert!(ended.code() != 0 && ended.out.contains("may still run"), "{ended:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn file_of_inputs_is_refused_if_it_is_too_large_or_has_a_second_document() {
+    let (mut client, log, folder) = with_modules(&[("n1", good)]).await;
+    let large = format!(r#"{{"version": "1"}}{}"#, " ".repeat(1 << 20));
+    let multiplied = format!("a: &a [{}]\nb: [{}]", "1,".repeat(1000), "*a,".repeat(300));
+    for (name, text, error) in [
+        ("large.json", large.as_str(), "it is larger than the limit of 1 MiB"),
+        ("aliases.yaml", &multiplied, "line 2: the document has too many values"),
+        ("two.yaml", "version: '1'\n---\nversion: '2'\n", "line 3: a second YAML document"),
+    ] {
+        write(folder.path(), name, text);
+        let line = format!("tasks run shop::deploy @MODULES/{name} --modules MODULES");
+
+        let ended = tasks(&mut client, &line, &folder).await;
+
+        let shown = format!("{ended:?}");
+        assert!(ended.code() == 64 && shown.contains(name) && shown.contains(error), "{shown}");
+    }
+    assert!(asked(&log, "download").is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn file_of_inputs_may_have_empty_documents() {
+    let (mut client, log, folder) = with_modules(&[("n1", outdated)]).await;
+    write(folder.path(), "inputs.yaml", "---\nversion: 1.10\n---\n# the end\n");
+
+    tasks(&mut client, "tasks run shop::deploy @MODULES/inputs.yaml --modules MODULES", &folder)
+        .await;
+
+    assert!(!asked(&log, "download").is_empty());
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use saphyr_parser::{Event, ScalarStyle, Tag};
 
 use super::events::Events;
-use super::{TOO_LARGE, Yaml, YamlError, YamlKey, YamlNode};
+use super::{TOO_LARGE, Yaml, YamlError, YamlKey, YamlNode, plain_value};
 
 /// The limit for nested lists and maps.
 const DEPTH_MAX: usize = 100;
@@ -34,6 +34,23 @@ pub fn yaml_documents_within(
     limits: YamlLimits,
 ) -> impl Iterator<Item = Result<YamlNode, YamlError>> {
     Documents { events: Some(Events::new(text)), limits }
+}
+
+/// Reads the only document that has content, or returns `None` if there is none. A second one is an
+/// error, but empty documents are allowed, because some programs end their output with `---`.
+pub fn only_yaml_document(text: &str, limits: YamlLimits) -> Result<Option<YamlNode>, YamlError> {
+    let is_empty = |document: &YamlNode| matches!(&document.kind, Yaml::Plain(text) if plain_value(text).is_null());
+    let mut documents = yaml_documents_within(text, limits)
+        .filter(|document| !document.as_ref().is_ok_and(is_empty));
+    let first = documents.next().transpose()?;
+    match documents.next().transpose()? {
+        Some(YamlNode { line, .. }) => {
+            let reason =
+                "a second YAML document begins here: remove the --- before it, or split the file";
+            Err(YamlError { line, reason: reason.to_owned() })
+        }
+        None => Ok(first),
+    }
 }
 
 struct Documents<'t> {

@@ -2,12 +2,18 @@
 
 use std::path::Path;
 
-use antiphon_text::{Yaml, YamlError, merged, read_sound_text, untyped_value, yaml_documents};
+use antiphon_text::{
+    FileKind, Yaml, YamlError, YamlLimits, merged, only_yaml_document, read_sound_text_of,
+    untyped_value,
+};
 use serde_json::{Map, Value};
 
 use super::super::super::CommandError;
 use crate::ddl::InputError;
 use crate::tasks::Task;
+
+/// The limits on a YAML file, whose aliases can multiply its size. Nodes accept far fewer values.
+const YAML_LIMITS: YamlLimits = YamlLimits { items: 250_000, maps: 100_000 };
 
 /// Reads `name=value`, JSON objects and `@file` arguments. Later values override earlier ones.
 pub(super) fn read(task: &Task, words: &[String]) -> Result<Map<String, Value>, CommandError> {
@@ -28,7 +34,7 @@ pub(super) fn read(task: &Task, words: &[String]) -> Result<Map<String, Value>, 
 
 fn file(task: &Task, path: &Path) -> Result<Map<String, Value>, CommandError> {
     let name = path.display().to_string();
-    let text = read_sound_text(path)
+    let text = read_sound_text_of(path, FileKind::Inputs)
         .map_err(|source| CommandError::Read { name: name.clone(), source })?;
     let end = path.extension().unwrap_or_default().to_ascii_lowercase();
     if end == "yaml" || end == "yml" {
@@ -48,10 +54,9 @@ fn json(task: &Task, text: &str) -> serde_json::Result<Value> {
     Ok(value)
 }
 
-/// Reads the first document of a YAML text. Its plain texts get the types that the task expects, like
-/// those of a command line.
+/// Reads a YAML text. Its plain texts get the types that the task expects, like those of a command line.
 fn yaml(task: &Task, text: &str) -> Result<Value, YamlError> {
-    let document = yaml_documents(text).next().transpose()?;
+    let document = only_yaml_document(text, YAML_LIMITS)?;
     let Some(Yaml::Map(entries)) = document.map(|document| document.kind) else {
         return Ok(Value::Null);
     };
