@@ -219,7 +219,7 @@ impl Server {
         let params = file.uri.params.iter();
         let query: Vec<_> =
             params.map(|(name, value)| format!("{}={}", encoded(name), encoded(value))).collect();
-        let path = format!("{}?{}", file.uri.path, query.join("&"));
+        let path = format!("{}?{}", encoded_path(&file.uri.path), query.join("&"));
         let mut body = self.get(&path, "application/octet-stream").await?;
         let (mut digest, mut size) = (Sha256::default(), 0_u64);
         while let Some(part) = body.next().await.map_err(|error| self.unreachable(&error))? {
@@ -317,4 +317,17 @@ fn busy_for(answer: &Response<Body>) -> Option<Duration> {
 /// Percent-encodes a value for a query.
 fn encoded(text: &str) -> String {
     form_urlencoded::byte_serialize(text.as_bytes()).collect()
+}
+
+/// Percent-encodes the path of a file. A Puppet Server lists it with the plain name of the file.
+fn encoded_path(path: &str) -> String {
+    let encode = |byte: u8| {
+        // RFC 3986 also allows `;`, but servers take it for the start of a parameter.
+        if byte.is_ascii_alphanumeric() || b"/-._~!$&'()*+,=:@".contains(&byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    };
+    path.bytes().map(encode).collect()
 }

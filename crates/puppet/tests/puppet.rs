@@ -66,6 +66,27 @@ async fn tasks_are_listed_described_and_downloaded() {
 }
 
 #[tokio::test]
+async fn file_with_special_characters_in_its_name_is_downloaded() {
+    let (folder, stand_in, server) = start().await;
+    let module = folder.path().join("modules/shop");
+    std::fs::write(module.join("tasks/deploy.json"), r#"{"files": ["shop/files/"]}"#).unwrap();
+    for name in ["100%", "a%20b", "c++", "why?", "#1", "a;b", "größe"] {
+        std::fs::write(module.join("files").join(name), name).unwrap();
+    }
+    let task = server.task(&"shop::deploy".parse().unwrap(), "production").await.unwrap();
+    assert_eq!(task.files.len(), 9);
+
+    for file in &task.files {
+        // The download compares the content with the digest of this very file.
+        let result = server.download(file, &mut Vec::new()).await;
+        assert!(result.is_ok(), "{}: {result:?}", file.filename);
+    }
+
+    let asked = stand_in.asked.lock().unwrap().concat();
+    assert!(asked.contains("/shop/a%20b?") && asked.contains("/shop/c++?"), "{asked}");
+}
+
+#[tokio::test]
 async fn bytes_that_are_not_those_that_were_asked_for_are_an_error() {
     let (folder, _stand_in, server) = start().await;
     let task = server.task(&"shop::deploy".parse().unwrap(), "production").await.unwrap();

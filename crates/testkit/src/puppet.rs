@@ -114,10 +114,21 @@ fn found(folder: &Path, path: &str, query: &str) -> Result<Vec<u8>, (u16, String
         }
         ["file_content", mount, module, rest @ ..] => {
             let mount = if *mount == "modules" { "files" } else { mount };
-            let file: PathBuf = folder.join(module).join(mount).join(rest.join("/"));
+            let file: PathBuf = folder.join(module).join(mount).join(decoded(&rest.join("/")));
             std::fs::read(file)
                 .map_err(|_| (404, "Not Found: Could not find file_content".to_owned()))
         }
         _ => Err((404, "not found".to_owned())),
     }
+}
+
+/// Decodes the percent-encoding of a path.
+fn decoded(path: &str) -> String {
+    let mut parts = path.split('%');
+    let mut bytes = Vec::from(parts.next().unwrap_or_default());
+    for (digits, rest) in parts.map(|part| part.split_at(2)) {
+        bytes.push(u8::from_str_radix(digits, 16).unwrap());
+        bytes.extend(rest.bytes());
+    }
+    String::from_utf8(bytes).unwrap()
 }
