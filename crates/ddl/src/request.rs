@@ -2,7 +2,6 @@
 
 use serde_json::{Map, Value};
 
-use crate::validation::node_accepts;
 use crate::{Action, Input};
 
 /// The reason why an input is rejected.
@@ -88,10 +87,7 @@ impl Input {
         if self.maxlength > 0 && text.chars().count() > self.maxlength {
             return Err(format!("must be at most {} characters", self.maxlength));
         }
-        match self.validation().filter(|validation| !node_accepts(validation, text)) {
-            Some(validation) => Err(format!("does not pass the validation {validation}")),
-            None => Ok(()),
-        }
+        self.refusal_on_node(text).map_or(Ok(()), Err)
     }
 
     fn check_choice(&self, value: &Value) -> Result<(), String> {

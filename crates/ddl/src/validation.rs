@@ -14,11 +14,8 @@ const NOT_SHELL_SAFE: [&str; 7] = ["`", "$", ";", "|", "&&", ">", "<"];
 /// client lets them pass, because Choria's nodes accept them.
 const NOT_SHELL_SAFE_ON_NODES: [char; 3] = ['&', '\n', '\0'];
 
-/// Returns true if our nodes accept a text for an input with this validation.
-pub(crate) fn node_accepts(validation: &str, text: &str) -> bool {
-    let ends_command = validation == "shellsafe" && text.contains(NOT_SHELL_SAFE_ON_NODES);
-    !ends_command && broken_rule(validation, text).is_none()
-}
+/// The names of the validators that clients and nodes have.
+const VALIDATORS: [&str; 4] = ["shellsafe", "ipv4address", "ipv6address", "ipaddress"];
 
 impl Action {
     /// Adds the defaults of missing inputs. Returns the name of the first required one that is
@@ -38,6 +35,35 @@ impl Input {
     /// Returns the name of a check or a regular expression, if the input has one.
     pub(crate) fn validation(&self) -> Option<&str> {
         self.validation.as_deref().filter(|validation| !validation.is_empty())
+    }
+
+    /// Returns the reason why our nodes refuse a text for this input, as the end of a sentence.
+    pub(crate) fn refusal_on_node(&self, text: &str) -> Option<String> {
+        let validation = self.validation()?;
+        let ends_command = validation == "shellsafe" && text.contains(NOT_SHELL_SAFE_ON_NODES);
+        if !ends_command && broken_rule(validation, text).is_none() {
+            return None;
+        }
+        let cause = self.validation_problem().map(|problem| format!(": {problem}"));
+        Some(format!("does not pass the validation {validation}{}", cause.unwrap_or_default()))
+    }
+
+    /// Returns the cause and the remedy if the validation makes our nodes refuse ordinary values.
+    pub fn validation_problem(&self) -> Option<String> {
+        let is_text = self.kind.is_empty() || self.kind.eq_ignore_ascii_case("string");
+        let validation = self.validation().filter(|_| is_text)?;
+        if is_unknown_name(validation) {
+            return Some(format!(
+                "this node has no validator named {validation}, so it accepts only values that \
+                 contain that word; in the agent's DDL, use a regular expression or one of {}",
+                VALIDATORS.join(", ")
+            ));
+        }
+        Regex::new(validation).is_err().then(|| {
+            "this node cannot compile the regular expression, so it refuses every value; correct it \
+             in the agent's DDL, without look-around or backreferences"
+                .to_owned()
+        })
     }
 }
 
@@ -67,7 +93,7 @@ pub(crate) fn broken_rule(validation: &str, text: &str) -> Option<String> {
 
 /// Returns true if a validation has the form of a name, but no check has that name.
 pub(crate) fn is_unknown_name(validation: &str) -> bool {
-    !matches!(validation, "shellsafe" | "ipv4address" | "ipv6address" | "ipaddress")
+    !VALIDATORS.contains(&validation)
         && validation.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 

@@ -32,6 +32,7 @@ use crate::rpc::{Answer, Call, Status};
 
 pub(crate) use discovery::is_ping;
 use external::External;
+pub(crate) use external::input_problems;
 use ruby::Ruby;
 pub(crate) use ruby::problems as ruby_problems;
 

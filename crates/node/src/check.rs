@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use antiphon_identity::TrustBundle;
 
-use crate::agent::ruby_problems;
+use crate::agent::{input_problems, ruby_problems};
 use crate::config::{Authorization, ConfigError, NodeConfig, SecurityConfig, TasksConfig};
 use crate::inventory::InventoryFiles;
 use crate::policy;
@@ -17,7 +17,7 @@ pub struct Findings {
     pub errors: Vec<String>,
     /// Text that is invalid or misleading, with file and line.
     pub problems: Vec<String>,
-    /// Settings that are valid, but unsafe in some places.
+    /// Settings that are valid, but unsafe or limiting in some places.
     pub notes: Vec<String>,
 }
 
@@ -75,6 +75,11 @@ impl Findings {
         self.problems.extend(config.misread_patterns());
         self.problems.extend(missing_facts(&config));
         self.problems.extend(ruby_problems(&config.agents));
+        for problem in input_problems(&config.agents) {
+            // An action works as long as callers leave out its optional input.
+            let list = if problem.is_required { &mut self.problems } else { &mut self.notes };
+            list.push(problem.text);
+        }
         let tasks = config.agents.tasks.as_ref().and_then(TasksConfig::problem);
         self.problems.extend(tasks.map(|problem| format!("{}: {problem}", path.display())));
         self.inventory(config.facts_files, config.classes_file);

@@ -14,6 +14,7 @@ use tracing::{info, warn};
 
 use super::Agent;
 use crate::backend::{ProgramError, output};
+use crate::config::AgentsConfig;
 use crate::ddl::Ddl;
 use crate::node::Node;
 use crate::rpc::{Answer, Call, Status};
@@ -52,6 +53,14 @@ pub(crate) struct External {
     settings: PathBuf,
 }
 
+/// An input whose validation refuses ordinary values.
+pub(crate) struct InputProblem {
+    /// The message, with file, action and input.
+    pub(crate) text: String,
+    /// True if callers cannot use the action without this input.
+    pub(crate) is_required: bool,
+}
+
 /// The reason why a program gave no answer.
 #[derive(Debug, thiserror::Error)]
 enum ExternalError {
@@ -70,15 +79,8 @@ enum ExternalError {
 pub(super) async fn load(folder: &Path, config: &Path) -> Vec<Agent> {
     let mut agents = Vec::new();
     for (ddl, program) in candidates(folder) {
-        let parsed = read_text(&ddl).ok().map(|text| Ddl::parse(&text.content));
-        let parsed = match parsed {
-            Some(Ok(parsed)) if parsed.origin.provider.as_deref() == Some("external") => parsed,
-            Some(Ok(_)) | None => continue,
-            Some(Err(error)) => {
-                warn!(ddl = %ddl.display(), error = with_sources(&error), "external agent ignored");
-                continue;
-            }
-        };
+        let Some(parsed) = read_ddl(&ddl) else { continue };
+        problems_in(&parsed, &ddl).iter().for_each(|problem| warn!("{}", problem.text));
         let external = External { program, settings: settings(config, &parsed.metadata.name) };
         if external.wants_to_run(&parsed.metadata.name).await {
             info!(agent = parsed.metadata.name, "external agent loaded");
@@ -86,6 +88,42 @@ pub(super) async fn load(folder: &Path, config: &Path) -> Vec<Agent> {
         }
     }
     agents
+}
+
+/// Reads a DDL, if it describes an external agent.
+fn read_ddl(file: &Path) -> Option<Ddl> {
+    match Ddl::parse(&read_text(file).ok()?.content) {
+        Ok(ddl) => (ddl.origin.provider.as_deref() == Some("external")).then_some(ddl),
+        Err(error) => {
+            warn!(ddl = %file.display(), error = with_sources(&error), "external agent ignored");
+            None
+        }
+    }
+}
+
+/// Returns the inputs of the enabled agents for which the node refuses ordinary values. Runs no agent.
+pub(crate) fn input_problems(config: &AgentsConfig) -> Vec<InputProblem> {
+    let files = config.external.iter().flat_map(|folder| candidates(folder));
+    let ddls = files.filter_map(|(file, _)| Some((read_ddl(&file)?, file)));
+    let enabled = ddls.filter(|(ddl, _)| !config.inactive.contains(&ddl.metadata.name));
+    enabled.flat_map(|(ddl, file)| problems_in(&ddl, &file)).collect()
+}
+
+fn problems_in(ddl: &Ddl, file: &Path) -> Vec<InputProblem> {
+    let mut problems = Vec::new();
+    for action in &ddl.actions {
+        for (name, input) in &action.input {
+            problems.extend(input.validation_problem().map(|cause| InputProblem {
+                text: format!(
+                    "{}: input {name} of action {}: {cause}",
+                    file.display(),
+                    action.name
+                ),
+                is_required: !input.optional && input.default.is_none(),
+            }));
+        }
+    }
+    problems
 }
 
 /// Returns the file with an agent's settings. Choria expects a name without an extension, but

@@ -10,6 +10,7 @@ mod keys;
 mod security;
 mod tasks;
 
+use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ use super::file::MACHINE_AGENTS;
 use super::{
     AgentsConfig, AuditLog, Authorization, BrokerConfig, ConfigError, NodeConfig, Problems,
     PuppetSplay, REGISTRATION_INTERVAL, Registration, RegistrationContent, RubyAgents, RubyShim,
-    STATUS_INTERVAL,
+    STATUS_INTERVAL, TlsFiles,
 };
 use crate::backend::puppet::Layout;
 use keys::Keys;
@@ -64,6 +65,9 @@ fn read(keys: &Keys, path: &Path, problems: &mut Problems) -> Option<NodeConfig>
     }
     let name = identity.as_ref().map_or("", Identity::as_str);
     let tls = security::tls(keys, name, problems);
+    if let Some(tls) = tls.as_ref().filter(|_| keys.is_empty()) {
+        require_default_files(tls, problems);
+    }
     let security = security::security(keys, tls.as_ref(), problems);
     let (servers, srv) = servers(keys, problems);
     let registration = registration(keys, main_collective.as_ref(), problems);
@@ -100,6 +104,20 @@ fn read(keys: &Keys, path: &Path, problems: &mut Problems) -> Option<NodeConfig>
         items: keys.items(),
     };
     Some(config.with_token_login().with_items())
+}
+
+/// Reports a file without settings, unless Choria's defaults can work on this machine. Otherwise the
+/// node would blame a file of Puppet that the operator has never named.
+fn require_default_files(tls: &TlsFiles, problems: &mut Problems) {
+    let mut files = [&tls.ca, &tls.certificate, &tls.key].into_iter().flatten();
+    if let Some(missing) = files.find(|file| File::open(file).is_err()) {
+        let reason = format!(
+            "the file has no settings: it is empty, or the wrong file. Choria's defaults do not work \
+             here, because {} cannot be read",
+            missing.display()
+        );
+        problems.add("", reason);
+    }
 }
 
 fn identity(keys: &Keys, problems: &mut Problems) -> Option<Identity> {

@@ -54,6 +54,42 @@ async fn external_agents_answer_through_files() {
     node.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unusable_validation_is_explained_by_the_check_and_in_the_refusal() {
+    let ddl = json!({
+        "metadata": {"name": "hello", "timeout": 5, "provider": "external"},
+        "actions": [{"action": "say", "input": {
+            "service": {"type": "string", "validation": "service_name"},
+            "user": {"type": "string", "validation": "^(?!root)", "optional": true},
+            "zone": {"type": "string", "validation": "^[a-z]+$", "optional": true},
+        }}],
+    });
+    let server = NatsServer::start(&[N1, CLIENT]).await;
+    let folder = server.file("programs");
+    std::fs::create_dir(&folder).unwrap();
+    write_program(&folder.join("hello"), EXTERNAL);
+    std::fs::write(folder.join("hello.json"), ddl.to_string()).unwrap();
+    let more = format!("agents.external = {folder:?}\nauthorization.enabled = false");
+    let config = write_config(&server, &more);
+    let cause = "this node has no validator named service_name";
+
+    let found = antiphon_node::check(&config);
+
+    let (problems, notes) = (found.problems.concat(), found.notes.concat());
+    let problem = format!("hello.json: input service of action say: {cause}");
+    assert!(problems.contains(&problem), "{found:?}");
+    assert!(notes.contains("input user of action say: this node cannot compile"), "{found:?}");
+    assert!(!(problems + &notes).contains("input zone"), "{found:?}");
+
+    let mut caller = Caller::connect(&server).await;
+    let node = TestNode::start(config, Caller::AT_MS).await;
+    caller.wait_for_startup().await;
+    let refused = caller.call("hello", "say", &json!({"service": "nginx"})).await;
+    assert_eq!(refused["statuscode"], 4);
+    assert!(refused["statusmsg"].as_str().unwrap().contains(cause), "{refused}");
+    node.stop().await;
+}
+
 /// An agent that returns one of its settings. Other members of its reply are null, which is how
 /// Python writes `None`.
 const WITH_SETTINGS: &str = r#"

@@ -50,6 +50,11 @@ impl Keys {
         self.0.invalid_lines()
     }
 
+    /// Returns true if no file has a setting.
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.iter().next().is_none()
+    }
+
     /// Returns a value that is not empty.
     pub(super) fn text(&self, key: &str) -> Option<&str> {
         self.0.text(key)

@@ -147,6 +147,15 @@ fn settings_that_forbid_are_honoured_or_refused() {
 }
 
 #[test]
+fn file_without_settings_is_named_as_the_cause() {
+    for text in ["", "\n# Managed by Puppet\n"] {
+        let ConfigError(problems) = load(text, None).unwrap_err();
+        let [problem] = problems.as_slice() else { panic!("{problems:?}") };
+        assert!(problem.to_string().contains("server.conf: the file has no settings"), "{problem}");
+    }
+}
+
+#[test]
 fn a_name_with_a_stray_sign_is_refused() {
     let text = "identity = n1.example.net;\ncollectives = mcollective, 'eu\n";
     let ConfigError(problems) = load(text, None).unwrap_err();
