@@ -9,6 +9,7 @@ mod mentions;
 mod piece;
 mod records;
 mod row;
+mod rundeck;
 mod spellings;
 mod structure;
 mod table;

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::documents::{self, Part};
 use super::row::{Label, Row, words};
-use super::{NAMES_MAX, Names, Purpose, inventory, is_full_name, node};
+use super::{NAMES_MAX, Names, Purpose, inventory, is_full_name, node, rundeck};
 use crate::discovery::mistake::Mistake;
 use crate::text::cut;
 
@@ -218,6 +218,9 @@ fn name_field(fields: &Fields) -> Option<(&str, &str)> {
 
 /// Adds the node to ask of an object.
 fn add_name((key, name): (&str, &str), fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
+    let is_address = rundeck::is_hostname(key) && rundeck::is_address(name);
+    let nodename = is_address.then(|| rundeck::nodename(fields)).flatten();
+    let (key, name) = nodename.unwrap_or((key, name));
     if names.choice.is_none() {
         let mut others = fields.iter().filter(|(other, _)| *other != key);
         let other = others.find(|(_, value)| value.as_str().is_some_and(is_full_name));
@@ -236,7 +239,11 @@ fn add_in_other_case(fields: &Fields, names: &mut Names) -> Result<(), Mistake> 
     if lists.clone().next().is_none() {
         let mut keys = in_any_case(&NAMES, fields);
         let field = keys.find_map(|(key, value)| Some((key, value.as_str()?)));
-        return add_name(field.ok_or_else(|| no_name(fields))?, fields, names);
+        return match field.or_else(|| rundeck::nodename(fields)) {
+            Some(field) => add_name(field, fields, names),
+            None if rundeck::is_map_of_nodes(fields) => add_map_of_nodes(fields, names),
+            None => Err(no_name(fields)),
+        };
     }
     check_errors(in_any_case(&ERRORS, fields))?;
     match names.purpose {
@@ -248,12 +255,29 @@ fn add_in_other_case(fields: &Fields, names: &mut Names) -> Result<(), Mistake> 
     }
 }
 
+fn add_map_of_nodes(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
+    check_errors(in_any_case(&ERRORS, fields))?;
+    names.has_other_cells = true;
+    fields.iter().try_for_each(|(key, value)| {
+        let node = rundeck::node_in_map(key, value);
+        let added = match names.purpose {
+            Purpose::Ask => {
+                let field = name_field(&node).or_else(|| rundeck::nodename(&node));
+                field.ok_or_else(|| no_name(&node)).and_then(|field| add_name(field, &node, names))
+            }
+            Purpose::Spare => add_all_names(&node, names),
+        };
+        added.map_err(|mistake| mistake.at(key.as_str()))
+    })
+}
+
 fn no_name(fields: &Fields) -> Mistake {
     let keys: Vec<_> = fields.keys().take(5).map(String::as_str).collect();
     let reason = format!(
-        "no node name in an object with the keys {}; a name is read from {}, and a list from {}",
+        "no node name in an object with the keys {}; a name is read from {}, {}, and a list from {}",
         keys.join(", "),
         NAMES.join(", "),
+        rundeck::NODENAME,
         LISTS.join(", ")
     );
     reason.into()

@@ -8,7 +8,7 @@ pub(super) use self::pieces::visit;
 use super::records::{Record, Records, SEPARATORS, before_comment, lines, unquoted};
 use super::row::{Label, Row, words};
 use super::spellings::abbreviations;
-use super::{ListFormat, NAMES_MAX, Names, Purpose, is_full_name, node};
+use super::{ListFormat, NAMES_MAX, Names, Purpose, is_full_name, node, rundeck};
 
 /// The names that spreadsheets give to a last row with totals.
 const SUMS: [&str; 4] = ["total", "totals", "grand total", "sum"];
@@ -21,6 +21,8 @@ const FORMULA_ERRORS: [&str; 8] =
 struct Table {
     /// The columns with names. Only a list of nodes to spare has several.
     columns: Vec<(usize, Label)>,
+    /// The column `nodename`, if the nodes to ask are in `hostname`. It counts where that is an address.
+    nodename: Option<usize>,
     /// The cells of the header.
     labels: Vec<String>,
     separator: char,
@@ -130,7 +132,11 @@ impl Table {
             columns.retain(|(_, label)| *label != Label::Qualified);
         }
         let separator = header.rows.separator;
-        Self { columns, labels, separator, is_spaced: is_spaced(header.record.text, separator) }
+        let is_hostname = labels.get(header.column).is_some_and(|it| rundeck::is_hostname(it));
+        let nodename = labels.iter().position(|label| rundeck::is_nodename(label));
+        let nodename = nodename.filter(|_| purpose == Purpose::Ask && is_hostname);
+        let is_spaced = is_spaced(header.record.text, separator);
+        Self { columns, nodename, labels, separator, is_spaced }
     }
 
     /// Returns the records below the header.
@@ -193,9 +199,17 @@ impl Table {
 
     /// Returns the cells in the columns with names.
     fn names_in<'c>(&self, cells: &'c [String]) -> impl Iterator<Item = (Label, &'c str)> {
-        let name = |(at, label): &(usize, Label)| Some((*label, cells.get(*at)?));
-        let cells = self.columns.iter().filter_map(name);
-        cells.map(|(label, cell)| (label, unquoted(before_comment(cell))))
+        let name = |(at, label): &(usize, Label)| {
+            Some((*label, value(cells, self.column_in(cells, *at))?))
+        };
+        self.columns.iter().filter_map(name)
+    }
+
+    /// Returns the column that has the name in this row, in place of the usual one.
+    fn column_in(&self, cells: &[String], usual: usize) -> usize {
+        let has_name = |at: &usize| value(cells, *at).is_some_and(|name| !name.is_empty());
+        let has_address = |_: &usize| value(cells, usual).is_some_and(rundeck::is_address);
+        self.nodename.filter(has_name).filter(has_address).unwrap_or(usual)
     }
 
     fn is_sum(&self, record: &Record<'_>) -> bool {
@@ -296,11 +310,11 @@ impl Table {
 
     /// Returns the column with the names, and another in which this row has a full host name.
     fn choice(&self, record: &Record<'_>) -> Option<(String, String)> {
-        let (used, _) = self.columns.first()?;
+        let used = self.column_in(&record.cells, self.columns.first()?.0);
         let mut cells = record.cells.iter().enumerate();
-        let (other, _) = cells.find(|(at, cell)| at != used && is_full_name(cell))?;
+        let (other, _) = cells.find(|(at, cell)| *at != used && is_full_name(cell))?;
         let describe = |at: usize| Some(format!("column {} ({})", at + 1, self.labels.get(at)?));
-        Some((describe(*used)?, describe(other)?))
+        Some((describe(used)?, describe(other)?))
     }
 
     /// Splits a record into cells as if it had no comment. Returns `None` if a quote is not closed.
@@ -309,6 +323,11 @@ impl Table {
         records.comment_column = usize::MAX;
         records.next().map_or(Some(Vec::new()), |record| Some(record.ok()?.cells))
     }
+}
+
+/// Returns a cell without its quotes and comment.
+fn value(cells: &[String], column: usize) -> Option<&str> {
+    Some(unquoted(before_comment(cells.get(column)?)))
 }
 
 /// Returns true if a cell has several lines, each with a full host name.

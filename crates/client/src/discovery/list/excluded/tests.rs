@@ -167,7 +167,7 @@ fn further_labels_count_only_without_the_usual_ones() {
 fn refusal_names_the_labels_that_are_read() {
     for text in ["Rechner,Ort\ndb1.eu,Malta\n", "VM Name\ndb1.eu\n", "VM Name,Owner\ndb1,ops\n"] {
         let error = asked(text).unwrap_err();
-        assert!(error.contains("certname, identity") && error.ends_with("server name"), "{error}");
+        assert!(error.contains("certname, identity") && error.ends_with("nodename"), "{error}");
     }
     let error = asked("- rechner: db1.eu\n").unwrap_err();
     assert!(error.contains("fqdn, hostname") && error.contains("nodes, hosts"), "{error}");

@@ -23,7 +23,7 @@ const HEADERS: [&str; 12] = [
 ];
 
 /// The headers that count only in a text without any of [`HEADERS`].
-const FALLBACK_HEADERS: [&str; 1] = ["server name"];
+const FALLBACK_HEADERS: [&str; 2] = ["server name", "nodename"];
 
 /// The number of rows in which the header is searched.
 const HEADER_ROWS_MAX: usize = 10;
