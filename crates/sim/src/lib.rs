@@ -27,10 +27,10 @@ pub use run::{
     world_at,
 };
 pub use scenario::{
-    Act, Between, BusySpec, DefaultSpec, DenySpec, ExpectSpec, ForgeSpec, GatewaySpec, LimitsSpec,
-    LineSpec, LinkSpec, ListChange, ListSpec, MoveSpec, Offset, OrderSpec, Pings, PlaceSpec, Plan,
-    PolicySpec, RegionSpec, ResolveSpec, RuleSpec, Scenario, ScenarioError, SkewSpec, Span,
-    SplitSpec, StepSpec, TrafficSpec, WhatIfError,
+    Act, Between, BusySpec, DefaultSpec, DenySpec, ExpectSpec, ForgeSpec, GATEWAYS_MAX,
+    GatewaySpec, LimitsSpec, LineSpec, LinkSpec, ListChange, ListSpec, MoveSpec, Offset, OrderSpec,
+    Pings, PlaceSpec, Plan, PolicySpec, RegionSpec, ResolveSpec, RuleSpec, Scenario, ScenarioError,
+    SkewSpec, Span, SplitSpec, StepSpec, TrafficSpec, WhatIfError,
 };
 pub use watch::{
     FinishedSearch, Invariant, Question, Recipients, SearchFilter, SentEvent, SentRequest, Settled,

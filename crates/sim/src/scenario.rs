@@ -1,6 +1,7 @@
 //! Scenarios in TOML: a simulated fabric, its faults, and the expected results.
 
 mod error;
+mod limits;
 mod links;
 mod list;
 mod orders;
@@ -24,6 +25,7 @@ use toml::Spanned;
 pub(crate) use self::plan::{Complete, Expectation, Traffic};
 pub use self::{
     error::ScenarioError,
+    limits::GATEWAYS_MAX,
     links::{LineSpec, LinkSpec},
     list::{ListChange, ListSpec},
     orders::OrderSpec,
@@ -512,6 +514,11 @@ impl Scenario {
     /// Parses a scenario. `file` is the name of the file, for error messages.
     pub fn parse(file: &str, text: &str) -> Result<Self, ScenarioError> {
         toml::from_str(text).map_err(|error| ScenarioError::syntax(file, text, &error))
+    }
+
+    /// Checks that the regions are small enough to simulate. [`plan`](Self::plan) does that too.
+    pub fn check_size(&self) -> Result<(), String> {
+        limits::check_regions(self).map_err(|fault| fault.what)
     }
 
     /// Checks a scenario, and plans its changes and checks.

@@ -20,5 +20,6 @@ mod manual;
 mod region;
 mod schemas;
 mod scope;
+mod simulation_limits;
 mod slow;
 mod top;

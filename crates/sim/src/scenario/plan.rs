@@ -10,6 +10,7 @@ use toml::Spanned;
 use super::{
     Between, ExpectSpec, LinkSpec, Scenario, Span, TrafficSpec,
     error::Fault,
+    limits,
     steps::{self, Acts, pairs},
     time::End,
     topology::{Topology, fault},
@@ -134,6 +135,7 @@ pub(crate) struct Complete {
 
 impl Plan {
     pub(crate) fn new(scenario: &Scenario) -> Result<Self, Fault> {
+        limits::check_regions(scenario)?;
         let topology = Topology::new(scenario)?;
         let end = End(scenario.run_for);
         let mut links = Vec::new();
@@ -345,6 +347,12 @@ fn one_traffic(
     }
     let from = names.region(&spec.from, "traffic.from", &span)?;
     let ca = spec.ca.as_ref().map(|ca| names.region(ca, "traffic.ca", &span)).transpose()?;
+    let start = spec.start.map_or(TRAFFIC_START, |span| span.0);
+    let until = spec.until.map_or(end, |span| span.0);
+    let period = until.min(end + TRAFFIC_END).saturating_sub(start);
+    limits::check_requests(spec.count.unwrap_or(1), period, spec.every.0, &span)?;
+    limits::check_message("traffic.bytes", spec.bytes, &span)?;
+    limits::check_message("traffic.answer_bytes", spec.answer_bytes, &span)?;
     Ok(Traffic {
         ca: ca.unwrap_or_else(|| from.clone()),
         from,
@@ -358,8 +366,8 @@ fn one_traffic(
         collective: spec.collective.clone(),
         every: spec.every.0,
         count: spec.count.unwrap_or(1),
-        start: spec.start.map_or(TRAFFIC_START, |span| span.0),
-        until: spec.until.map_or(end, |span| span.0),
+        start,
+        until,
         bytes: spec.bytes.unwrap_or(if spec.events { 2 } else { 4 }),
         answer_bytes: spec.answer_bytes,
         ttl: spec.ttl.map_or(Duration::from_secs(60), |span| span.0),

@@ -10,7 +10,7 @@ use antiphon_wire::Identity;
 use super::{
     LinkSpec, ListChange, MoveSpec, StepSpec,
     error::Fault,
-    list, orders,
+    limits, list, orders,
     topology::{Topology, fault},
 };
 use crate::{
@@ -185,7 +185,7 @@ impl Reader<'_> {
         if let Some(names) = &step.flap {
             let pairs = self.both_ways("flap", names)?;
             let (cut, heal) = (Act::Flow(pairs.clone(), Flow::Cut), Act::Flow(pairs, Flow::Open));
-            found.push(self.alternate(&cut, &heal));
+            found.push(self.alternate(&cut, &heal)?);
         }
         if let Some(names) = &step.reset {
             let reset = Act::Reset(self.both_ways("reset", names)?);
@@ -226,7 +226,7 @@ impl Reader<'_> {
         if let Some(names) = &step.crash_loop {
             let slots = self.slots("crash_loop", names)?;
             let end = Act::End(slots.clone(), Ending::Reset);
-            found.push(self.alternate(&end, &Act::Start(slots)));
+            found.push(self.alternate(&end, &Act::Start(slots))?);
         }
         if let Some(names) = &step.rolling_restart {
             self.must_not_last("rolling_restart")?;
@@ -446,16 +446,17 @@ impl Reader<'_> {
     }
 
     /// Repeats two changes in turn. The second one comes last.
-    fn alternate(&self, first: &Act, second: &Act) -> Acts {
+    fn alternate(&self, first: &Act, second: &Act) -> Result<Acts, Fault> {
         let every = self.step.every.map_or(EVERY, |span| span.0.max(Duration::from_millis(1)));
         let lasts = self.step.lasts.map_or(every * 2, |span| span.0);
+        limits::check_repetitions(lasts, every, self.span)?;
         let (mut acts, mut at) = (Vec::new(), Duration::ZERO);
         while at < lasts {
             acts.push((self.step.at.0 + at, first.clone()));
             acts.push((self.step.at.0 + at + every / 2, second.clone()));
             at += every;
         }
-        acts
+        Ok(acts)
     }
 
     fn rolling(&self, slots: &[Slot]) -> Acts {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use antiphon_sim::Scenario;
-use antiphon_text::read_sound_text;
+use antiphon_text::{FileKind, read_sound_text_of};
 use anyhow::{Context, ensure};
 
 use crate::Failure;
@@ -33,7 +33,7 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<File>, Failure> {
 /// Reads one file.
 pub(super) fn file(path: &Path) -> anyhow::Result<File> {
     let name = path.display().to_string();
-    let text = read_sound_text(path).with_context(|| name.clone())?;
+    let text = read_sound_text_of(path, FileKind::Settings).with_context(|| name.clone())?;
     let scenario = Scenario::parse(&name, &text)?;
     scenario.plan(&name, &text)?;
     ensure!(!scenario.seeds.is_empty(), "{name}: seeds: expected at least one");

@@ -91,6 +91,7 @@ impl Args {
         for OfRegion { region, value } in &self.nodes {
             region_of(&mut scenario, "--nodes", region)?.nodes = Some(*value);
         }
+        scenario.check_size().map_err(|why| anyhow!("--nodes: {why}"))?;
         let all = self.slow.iter().rev().find(|(region, _)| region.is_none());
         let all = all.map(|(_, time)| scenario.regions.keys().map(|name| (name.clone(), *time)));
         let mut slow: BTreeMap<_, _> = all.into_iter().flatten().collect();

@@ -25,6 +25,8 @@ use crate::{
 
 /// The fewest gateways of a world. A single gateway would have no link.
 const GATEWAYS_MIN: u64 = 2;
+/// The most gateways of a world. It also gets sites and spare hosts, which need room in its scenario.
+const GATEWAYS_MAX: usize = antiphon_sim::GATEWAYS_MAX / 2;
 /// The greatest number of failures that are listed and minimised. Further ones are only counted.
 const TOLD_MAX: usize = 20;
 
@@ -51,6 +53,9 @@ pub struct Args {
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     if args.gateways.is_some_and(|range| range.from < GATEWAYS_MIN) {
         return Err(Failure::usage(anyhow!("--gateways: expected at least {GATEWAYS_MIN}")));
+    }
+    if *args.shape().gateways.end() > GATEWAYS_MAX {
+        return Err(Failure::usage(anyhow!("--gateways: expected at most {GATEWAYS_MAX}")));
     }
     let begun = Instant::now();
     let shape = args.shape();
