@@ -91,7 +91,7 @@ pub enum LinkState {
     OneSided,
     /// The link is up, but an operator holds it down, so that it carries no messages.
     Held,
-    /// No end advertises the link, but one remembers it.
+    /// No end advertises the link, but one remembers it; or both ends are lost.
     Down,
 }
 

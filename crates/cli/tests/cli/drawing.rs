@@ -11,6 +11,7 @@ use antiphon_cli::{
     output::{render, screen::Screen},
     resource,
 };
+use antiphon_core::{GatewayId, Snapshot};
 
 fn folder() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden")
@@ -41,6 +42,27 @@ fn every_drawing_is_as_recorded() {
     recorded("topology.svg", &drawing::svg(&topology));
     let document = serde_json::json!(resource::topology::document((&report).into(), &topology));
     recorded("topology.json", &format!("{document:#}\n"));
+}
+
+#[test]
+fn link_between_two_lost_gateways_is_down() {
+    let text = fs::read(folder().join("report.json")).expect("the report is there");
+    let mut core = serde_json::from_slice::<Report>(&text).expect("the report is readable").core;
+    let is_us = |gateway: &GatewayId| gateway.as_str().starts_with("us-");
+    let inside_us = |core: &Snapshot| {
+        let mut links = Topology::new([core]).links.into_iter();
+        links.find(|link| link.ends.iter().all(is_us)).expect("us has two gateways").state
+    };
+    core.links.retain(|link| !is_us(&link.gateway));
+    core.gateways.iter_mut().for_each(|member| member.route = None);
+    assert_eq!(inside_us(&core), LinkState::Up, "others still advertise links to us");
+
+    // The last adverts of the dead gateways still contain their link.
+    for member in core.gateways.iter_mut().filter(|member| !is_us(&member.gateway)) {
+        member.adjacencies.retain(|peer, _| !is_us(peer));
+    }
+
+    assert_eq!(inside_us(&core), LinkState::Down);
 }
 
 /// Returns a fabric with two gateways for each region and links between all regions. Some links are

@@ -16,7 +16,29 @@ type Pair<'a, T> = [&'a T; 2];
 pub(super) fn links(members: &Members<'_>, snapshots: &[&Snapshot]) -> Vec<Link> {
     let held = held(snapshots);
     let pairs = pairs(members, snapshots, &held);
-    pairs.into_iter().filter_map(|ends| link(ends, members, &held)).collect()
+    let heard = heard(members, snapshots);
+    pairs.into_iter().filter_map(|ends| link(ends, members, &held, &heard)).collect()
+}
+
+/// Returns the gateways to which working links lead from those that were queried. The adverts of the
+/// others are out of date: a gateway that dies cannot withdraw its links.
+fn heard<'a>(members: &Members<'a>, snapshots: &[&'a Snapshot]) -> BTreeSet<&'a GatewayId> {
+    let mut next = Vec::new();
+    for snapshot in snapshots {
+        next.push(&snapshot.gateway);
+        // Adverts leave out links that are held down, and those of gateways that observe.
+        let up = snapshot.links.iter().filter(|link| link.state == LinkStatus::Up);
+        next.extend(up.map(|link| &link.gateway));
+        let routed = snapshot.gateways.iter().filter(|member| member.route.is_some());
+        next.extend(routed.map(|member| &member.gateway));
+    }
+    let mut heard = BTreeSet::new();
+    while let Some(gateway) = next.pop() {
+        if heard.insert(gateway) {
+            next.extend(members.get(gateway).into_iter().flat_map(|it| it.adjacencies.keys()));
+        }
+    }
+    heard
 }
 
 /// Returns the pairs of regions whose links an operator holds down.
@@ -61,12 +83,14 @@ fn link(
     ends: Pair<'_, GatewayId>,
     members: &Members<'_>,
     held: &BTreeSet<Pair<'_, RegionId>>,
+    heard: &BTreeSet<&GatewayId>,
 ) -> Option<Link> {
     let [member, other] = ends.map(|end| members.get(end).copied());
     let (member, other) = (member?, other?);
     let held = held.contains(&sorted(&member.region, &other.region));
     let costs = [(member, ends[1]), (other, ends[0])];
-    let costs = costs.map(|(end, far)| end.adjacencies.get(far).copied());
+    let is_heard = ends.iter().any(|end| heard.contains(end));
+    let costs = costs.map(|(end, far)| end.adjacencies.get(far).copied().filter(|_| is_heard));
     let state = match costs {
         [Some(_), Some(_)] => LinkState::Up,
         [Some(_), None] | [None, Some(_)] | [None, None] if held => LinkState::Held,
