@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::{Fault, RefusalFacts, Report, Severity, Use};
+use antiphon_admin::{Fault, RefusalFacts, Report, Settings, Severity, Use};
 use antiphon_core::Alarm;
 use antiphon_identity::{IdentityError, vouch::RequestError};
 
@@ -173,7 +173,9 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Each region has its own CA, if CAs are bound to regions",
         meaning: "[identity] cas binds one CA to several regions. A gateway with a certificate of this \
                   CA can act in the name of each of them. A root above the CAs of several regions does \
-                  not count: only the CA that issues the certificates does.",
+                  not count: only the CA that issues the certificates does. If gateways are named by host, \
+                  as the installer does, regions may share a CA. This finding is then only advice, because \
+                  the CA would have to issue a certificate for a host of the other region.",
         next: Advice::hint(
             "name a CA in [identity] cas that issues certificates for this region only",
         ),
@@ -184,19 +186,28 @@ pub(super) const CHECKS: &[Check] = &[
 fn shared(evidence: &Evidence) -> Outcome {
     let findings = evidence.reports().flat_map(|report| {
         let gateway = &report.core.gateway;
-        let shared = shared_cas(&report.daemon.trust.shared_cas);
-        shared.map(move |text| Finding::warning(format!("{gateway}: {text}")))
+        let shared = shared_cas(&report.daemon.trust.shared_cas, &report.daemon.settings);
+        shared
+            .map(move |finding| Finding { text: format!("{gateway}: {}", finding.text), ..finding })
     });
     Outcome::of(findings, "no CA is bound to several regions")
 }
 
-/// Describes each CA that is bound to several regions.
-pub(super) fn shared_cas(cas: &BTreeMap<String, BTreeSet<String>>) -> impl Iterator<Item = String> {
+/// Returns a finding for each CA that is bound to several regions.
+pub(super) fn shared_cas(
+    cas: &BTreeMap<String, BTreeSet<String>>,
+    settings: &Settings,
+) -> impl Iterator<Item = Finding> {
     cas.iter().map(|(ca, regions)| {
-        format!(
+        let text = format!(
             "the CA {ca} may issue certificates for gateways of several regions: {}",
             human::list(regions)
-        )
+        );
+        if settings.named_hosts.is_empty() {
+            return Finding::warning(text);
+        }
+        // The names of hosts tell these regions apart, as in a fabric that has only one CA.
+        Finding::advice(text).next("nothing, if these regions share their CA on purpose")
     })
 }
 

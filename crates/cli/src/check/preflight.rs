@@ -75,7 +75,8 @@ const FILES: &[Check] = &[
         meaning: "Several CAs in [link] tls.ca can sign certificates for any region, so the \
                   owner of any of them can run a gateway in the name of every region. During a \
                   rollover of the CA this is normal. Or [identity] cas binds one CA to several \
-                  regions, so that each of them can run gateways of the others.",
+                  regions, so that each of them can run gateways of the others. That is only advice if \
+                  gateways are named by host.",
         next: Advice::hint("[identity] cas = { us = \"us-ca.pem\" } binds a CA to its region"),
         test: Test::Preflight(general_cas),
     },
@@ -184,7 +185,7 @@ fn general_cas(evidence: &PreflightEvidence) -> Outcome {
                 "each of these CAs may issue certificates for gateways of every region: {names}"
             ))
         });
-        let shared = shared_cas(&tried.shared_cas).map(Finding::warning);
+        let shared = shared_cas(&tried.shared_cas, &tried.settings);
         Outcome::of(several.into_iter().chain(shared), "no two CAs can name the same region")
     })
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use antiphon_admin::Setup;
+use antiphon_cli::Exit;
 use antiphon_cli::check::{self, Evidence, evidence::Copies, show::Checked};
 
 use super::{
@@ -59,7 +60,7 @@ fn cluster_without_monitors_is_advised_to_run_the_installer() {
     settings.monitors.clear();
     settings.named_hosts = vec!["b1".into(), "b2".into()];
 
-    assert_eq!(check::exit(&check::run(&evidence), true), antiphon_cli::Exit::Good);
+    assert_eq!(check::exit(&check::run(&evidence), true), Exit::Good);
     let text = short(evidence.clone(), Setup::Installer);
     assert!(text.contains("BROK-019 warning"), "{text}");
     assert!(text.contains("run antiphon config new --install\n"), "{text}");
@@ -97,9 +98,25 @@ fn weakened_guards_are_advice_with_the_whole_command() {
         ("IDENT-033", "antiphon config new --install --own-certificate"),
         ("IDENT-034", "systemctl start antiphon-certificates"),
     ] {
-        assert_eq!(check::exit(&check::run(&failing(code)), true), antiphon_cli::Exit::Good);
+        assert_eq!(check::exit(&check::run(&failing(code)), true), Exit::Good);
         assert!(short(failing(code), Setup::Installer).contains(cure), "{code}");
     }
+}
+
+#[test]
+fn shared_ca_is_only_advice_if_gateways_are_named_by_host() {
+    let mut evidence = failing("IDENT-014");
+    let mut before_start = super::preflight::good();
+    before_start.tried.shared_cas = first(&mut evidence).daemon.trust.shared_cas.clone();
+    for (hosts, exit) in [(vec!["b1".to_owned()], Exit::Good), (Vec::new(), Exit::Warning)] {
+        first(&mut evidence).daemon.settings.named_hosts.clone_from(&hosts);
+        before_start.tried.settings.named_hosts = hosts;
+
+        assert_eq!(check::exit(&check::run(&evidence), true), exit);
+        assert_eq!(check::exit(&check::run_preflight(&before_start), true), exit);
+    }
+    let text = short(evidence, Setup::Installer);
+    assert!(text.contains("several regions: eu, us -> nothing, if these regions share"), "{text}");
 }
 
 #[test]
@@ -109,7 +126,7 @@ fn transit_is_advised_unless_teams_are_separate() {
         asked.report.daemon.settings.transit = false;
         asked.report.core.regions.iter_mut().for_each(|view| view.transit = false);
     }
-    assert_eq!(check::exit(&check::run(&evidence), true), antiphon_cli::Exit::Good);
+    assert_eq!(check::exit(&check::run(&evidence), true), Exit::Good);
     assert!(short(evidence.clone(), Setup::Installer).contains("--install --transit"));
     assert!(short(evidence.clone(), Setup::Chart).contains("transit: true"));
 
@@ -134,7 +151,7 @@ fn renewals_that_a_purge_has_ended_are_advice() {
     let mut evidence = good::evidence();
     evidence.copies = Some(Copies::WithoutSources("sources.toml".into()));
 
-    assert_eq!(check::exit(&check::run(&evidence), true), antiphon_cli::Exit::Good);
+    assert_eq!(check::exit(&check::run(&evidence), true), Exit::Good);
     let text = short(evidence, Setup::Installer);
     assert!(text.contains("is missing -> run antiphon config new --install\n"), "{text}");
 }
@@ -163,6 +180,6 @@ fn closed_readers_are_advice_even_without_monitors() {
     evidence.servers.clear();
     first(&mut evidence).daemon.troubles.connection_limit = Some("full".to_owned());
 
-    assert_eq!(check::exit(&check::run(&evidence), true), antiphon_cli::Exit::Good);
+    assert_eq!(check::exit(&check::run(&evidence), true), Exit::Good);
     assert!(short(evidence, Setup::Manual).contains("BROK-018 warning"));
 }
