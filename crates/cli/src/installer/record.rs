@@ -130,7 +130,7 @@ impl Options {
     }
 
     /// Forgets regions and hosts.
-    pub(crate) fn remove(&mut self, Removal { regions, hosts }: &Removal) {
+    pub(crate) fn remove(&mut self, Removal { regions, hosts, .. }: &Removal) {
         self.peers.retain(|region, _| !regions.contains(region.as_str()));
         self.own_cas.retain(|region| !regions.contains(region.as_str()));
         self.whitelisted.retain(|region| !regions.contains(region.as_str()));

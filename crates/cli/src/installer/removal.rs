@@ -20,6 +20,8 @@ pub(crate) struct Removal {
     pub(crate) regions: BTreeSet<String>,
     /// The hosts, including those of the regions.
     pub(crate) hosts: BTreeSet<String>,
+    /// The names in `--remove`, including those that an earlier run has removed.
+    pub(crate) given: BTreeSet<String>,
 }
 
 impl Removal {
@@ -40,7 +42,8 @@ impl Removal {
             added.chain([&last.region]).any(|named| named.as_str() == region)
         };
 
-        let mut removal = Self::default();
+        let given = args.peers.remove.iter().cloned().collect();
+        let mut removal = Self { given, ..Self::default() };
         for name in &args.peers.remove {
             let host = plain_host(name);
             if known.contains_key(name) {

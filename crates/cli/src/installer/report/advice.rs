@@ -104,7 +104,7 @@ fn reach(plan: &Plan<'_>, config: &Config) -> String {
     if forwarded.is_empty() {
         return format!(
             "The gateway only observes: antiphon observe shows what would cross. To let requests \
-             without a filter run in {regions}, run at each gateway:\n  {AGAIN} --forward"
+             run in {regions}, with or without a filter, run at each gateway:\n  {AGAIN} --forward"
         );
     }
     let used = plan.peering.iter().flat_map(|peering| peering.site.choria.collectives().value);
@@ -112,9 +112,7 @@ fn reach(plan: &Plan<'_>, config: &Config) -> String {
         used.filter(|used| forwarded.iter().all(|name| name.as_str() != used)).collect();
     let forwarded = human::list(forwarded);
     let mut text = if local.is_empty() {
-        format!(
-            "While the regions are linked, requests to {forwarded} without a filter run in {regions}"
-        )
+        format!("While the regions are linked, requests to {forwarded} run in {regions}")
     } else {
         format!(
             "Requests to {} stay in their region. Only those to {forwarded} cross",
@@ -124,18 +122,26 @@ fn reach(plan: &Plan<'_>, config: &Config) -> String {
     if let Some(file) = &config.policy.file {
         text += &format!(", as far as {} allows", file.display());
     }
-    text += &format!(
-        ".\n  To observe first or go back, at each gateway:  {AGAIN} --observe\n  \
-         To stop the gateway:  systemctl disable --now antiphon-gateway"
-    );
-    if config.federation.contains_key(config.region.as_str()) {
-        text += &format!(
-            "\n  To ask one region:  choria req --federations {}, with the client's own brokers in \
-             plugin.choria.federation_middleware_hosts",
-            config.region
-        );
+    format!(
+        "{text}. A filter does not keep a request here: -C web also selects the web servers of other \
+         regions.\n  \
+         To stay in this region:  {}\n  \
+         To observe first or go back, at each gateway:  {AGAIN} --observe\n  \
+         To stop the gateway:  systemctl disable --now antiphon-gateway",
+        way_to_stay_local(config)
+    )
+}
+
+fn way_to_stay_local(config: &Config) -> String {
+    let region = &config.region;
+    if config.federation.contains_key(region.as_str()) {
+        format!(
+            "add --federations {region} to the request. Choria's client then needs its usual brokers \
+             in plugin.choria.federation_middleware_hosts"
+        )
+    } else {
+        format!("filter by a fact that only its nodes have, such as -F datacenter={region}")
     }
-    text
 }
 
 fn transit(config: &Config) -> String {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_admin::{DialCause, Settings, Setup};
-use antiphon_core::RegionId;
+use antiphon_core::{Endpoint, RegionId};
 
 use super::commands::{admit, have_one_ca, peer_command};
 use crate::{
@@ -26,6 +26,7 @@ use crate::{
 pub(crate) fn describe(peering: &Peering, running: &Running) -> Vec<String> {
     let steps = Steps { peering, running };
     let mut paragraphs = steps.for_running_gateways();
+    let leaves_region_expected = !paragraphs.is_empty() && !peering.removal.regions.is_empty();
     let installations = steps.for_new_gateways();
     let has_order = !paragraphs.is_empty() && !installations.is_empty();
     paragraphs.extend(installations);
@@ -33,6 +34,13 @@ pub(crate) fn describe(peering: &Peering, running: &Running) -> Vec<String> {
         let numbered = (1..).zip(paragraphs).map(|(number, step)| format!("{number}. {step}"));
         let order = "\nTake these steps in this order, or answers can be lost:".to_owned();
         paragraphs = [order].into_iter().chain(numbered).collect();
+    }
+    if leaves_region_expected {
+        paragraphs.push(format!(
+            "Until then, these gateways still expect {}. Antiphon's client exits with 2 there while a \
+             region is missing.",
+            human::list(&peering.removal.regions)
+        ));
     }
     if running.links.iter().any(|link| steps.may_be_uninstalled(link)) {
         paragraphs.push(format!(
@@ -58,28 +66,40 @@ struct Steps<'a> {
 }
 
 impl<'a> Steps<'a> {
-    /// Returns the steps that make the running gateways admit the new ones.
+    /// Returns the steps that make the running gateways admit the new ones, and drop the removed ones.
     fn for_running_gateways(&self) -> Vec<String> {
         // The machines that need the same command share a step.
         let mut hosts_by_command = BTreeMap::<_, Vec<&str>>::new();
         let mut by_hand = Vec::new();
         for (region, host) in self.peering.other_hosts() {
             let mut lacking = self.lacking_at(region, host);
-            if lacking.is_empty() || self.needs_installation(host) {
+            if self.needs_installation(host) {
+                lacking.clear();
+            }
+            let surplus = self.surplus_at(host);
+            if lacking.is_empty() && surplus.is_empty() {
                 continue;
             }
             if self.settings_of(host).is_some_and(|settings| settings.setup() != Setup::Installer) {
-                by_hand.push(format!(
-                    "Add {} to the configuration of {host}, which the installer has not written: see docs/regions.md",
-                    human::list(lacking)
-                ));
+                let place = format!(
+                    "the configuration of {host}, which the installer has not written: see docs/regions.md"
+                );
+                if !surplus.is_empty() {
+                    by_hand.push(format!("Remove {} from {place}", human::list(surplus)));
+                }
+                if !lacking.is_empty() {
+                    by_hand.push(format!("Add {} to {place}", human::list(lacking)));
+                }
                 continue;
             }
             // A gateway finds a new broker of its own cluster in Choria's files.
             lacking.remove(region);
-            let command = lacking
+            // A renamed region must be removed and added in one run.
+            let removing = surplus
                 .iter()
-                .fold(CommandLine::new(AGAIN), |line, new| admit(line, self.peering, new, region));
+                .fold(CommandLine::new(AGAIN), |line, name| line.option("--remove", name));
+            let command =
+                lacking.iter().fold(removing, |line, new| admit(line, self.peering, new, region));
             let files = self.ca_files(lacking, region);
             hosts_by_command.entry((command.as_str().to_owned(), files)).or_default().push(host);
         }
@@ -132,6 +152,28 @@ impl<'a> Steps<'a> {
         others.filter(is_lacking).map(|link| &link.region).collect()
     }
 
+    /// Returns the names in `--remove` that the gateway on this machine still has.
+    fn surplus_at(&self, host: &str) -> Vec<&'a str> {
+        let Peering { removal, options, .. } = self.peering;
+        // The hosts of a renamed region are added again, and start afresh under the new name.
+        let is_new = |(region, address): (&RegionId, &Endpoint)| {
+            let known =
+                self.peering.previous.as_ref().and_then(|last| last.options.peers.get(region));
+            address.host() == host && !known.is_some_and(|known| known.contains(address))
+        };
+        if removal.hosts.contains(host) || options.gateways().any(is_new) {
+            return Vec::new();
+        }
+        let is_surplus = |name: &&str| match self.settings_of(host) {
+            Some(settings) => has_name(settings, name),
+            // A machine that was never installed would refuse `--remove`. That is likely while the
+            // operator corrects a host, but not when a whole region is retired.
+            None if self.needs_installation(host) => removal.regions.contains(*name),
+            None => true,
+        };
+        removal.given.iter().map(String::as_str).filter(is_surplus).collect()
+    }
+
     fn settings_of(&self, host: &str) -> Option<&'a Settings> {
         self.running.others.get(host).map(|report| &report.daemon.settings)
     }
@@ -169,6 +211,13 @@ impl<'a> Steps<'a> {
         }
         text
     }
+}
+
+/// Returns true if a gateway with these settings has a region or a host of this name.
+fn has_name(settings: &Settings, name: &str) -> bool {
+    let mut hosts = settings.seeds.iter().chain(&settings.named_hosts);
+    settings.named_regions.iter().any(|region| region.as_str() == name)
+        || hosts.any(|host| plain_host(host) == plain_host(name))
 }
 
 /// Returns true if a gateway of `region` with these settings admits the host of a link.

@@ -78,6 +78,19 @@ async fn force_keeps_policy_audit_and_transit_and_names_other_guards() {
 }
 
 #[tokio::test]
+async fn warning_covers_filtered_requests_and_shows_how_to_stay_local() {
+    for (settings, way) in [
+        ("", "To stay in this region:  add --federations eu"),
+        ("plugin.choria.broker_federation = true", "To stay in this region:  filter by a fact"),
+    ] {
+        let text = Machine::new(settings).run(JOIN).await.consequences;
+
+        assert!(text.contains("mcollective run in both regions. A filter does not keep"), "{text}");
+        assert!(text.contains(way), "{text}");
+    }
+}
+
+#[tokio::test]
 async fn collective_that_stops_crossing_is_named() {
     let machine = Machine::new("");
     assert!(machine.run(JOIN).await.consequences.contains("run in both regions"));

@@ -87,6 +87,67 @@ async fn machine_is_named_until_it_admits_the_new_region() {
 }
 
 #[tokio::test]
+async fn removal_is_repeated_on_all_other_brokers() {
+    let machine = Machine::new("");
+    machine
+        .install(&format!(
+            "--region eu --peer us=b2.us.example.net,{US} {ADD_AP} --sibling b2.example.net"
+        ))
+        .await;
+    let all = "b2.example.net, b2.us.example.net, broker.us.example.net";
+    for (options, hosts) in [
+        ("--remove ap", all),
+        ("--remove ap --peer asia=broker.ap.example.net", all),
+        (
+            "--remove b2.us.example.net",
+            "b2.example.net, broker.ap.example.net, broker.us.example.net",
+        ),
+    ] {
+        let peering = peering(&machine, options).await;
+
+        let steps = steps::describe(&peering, &running(&peering, ""));
+
+        let step = format!("As root on {hosts}, run:\n  antiphon config new --install {options}");
+        assert_eq!(steps[0], step);
+    }
+}
+
+#[tokio::test]
+async fn machine_is_named_until_it_has_removed_the_region() {
+    let machine = Machine::new("");
+    machine.install(&format!("{JOIN} {ADD_AP}")).await;
+    machine.install("--remove ap").await;
+    let peering = peering(&machine, "--remove ap").await;
+    for (region, setup, step) in [
+        ("ap", Setup::Installer, Some("As root on broker.us.example.net, run")),
+        ("ap", Setup::Chart, Some("Remove ap from the configuration of broker.us.example.net")),
+        ("eu", Setup::Installer, None),
+    ] {
+        let mut running = running(&peering, "");
+        let mut us = report_with_seeds(&[]);
+        us.daemon.settings.setup = Some(setup);
+        us.daemon.settings.named_regions = [region.parse().unwrap()].into();
+        running.others.insert(US.to_owned(), us);
+
+        let steps = steps::describe(&peering, &running);
+
+        assert_eq!(steps.len(), usize::from(step.is_some()), "{steps:?}");
+        assert!(steps.concat().starts_with(step.unwrap_or_default()), "{steps:?}");
+    }
+}
+
+#[tokio::test]
+async fn corrected_host_gets_no_step_to_remove_the_wrong_one() {
+    let machine = Machine::new("");
+    machine.install("--region eu --peer us=wrong.example.net,b2.us.example.net").await;
+    let peering = peering(&machine, &format!("--remove wrong.example.net --peer us={US}")).await;
+
+    let steps = steps::describe(&peering, &running(&peering, "us"));
+
+    assert!(!steps.concat().contains("--remove wrong"), "{steps:?}");
+}
+
+#[tokio::test]
 async fn steps_supply_the_ca_of_a_new_region_to_the_others() {
     let machine = Machine::new("");
     machine.install(JOIN).await;

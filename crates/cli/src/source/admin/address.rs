@@ -22,7 +22,7 @@ pub enum ChoiceError {
         "no gateway found on this machine: no socket in {}\n\
         try a fabric on this machine:  antiphon lab demo\n\
         ask a gateway elsewhere:       --admin ssh://HOST, unix:PATH or host:port, or --lab DIR\n\
-        start one of your own:         antiphon config new",
+        install one on a broker:       antiphon config new --install --region NAME",
         folder.display()
     )]
     None {
@@ -183,7 +183,7 @@ mod tests {
             assert_eq!(failure.exit, crate::Exit::Unanswered);
             let text = failure.error.to_string();
             assert!(
-                ["antiphon lab demo", "--admin", "config new"]
+                ["antiphon lab demo", "--admin", "config new --install --region NAME"]
                     .iter()
                     .all(|command| text.contains(command))
             );
