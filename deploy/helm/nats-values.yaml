@@ -42,16 +42,24 @@ podTemplate:
     topology.kubernetes.io/zone:
       maxSkew: 1
       whenUnsatisfiable: ScheduleAnyway
+# To change the servers' resources, set container.resources, for example limits.memory: 8Gi. The defaults are below.
+# 4Gi is enough for two gateways and 10,000 nodes (docs/reference/broker.md#memory).
 container:
   env:
-    GOMEMLIMIT:                           # 90 % of the limit below, also if you change that
+    GOMEMLIMIT:                           # 90 % of the memory limit, also if you change that
       $tplYaml: >-
-        {{- $limit := get (.Values.container.merge.resources.limits | default dict) "memory" | default "" | toString }}
+        {{- $limit := get (.Values.container.merge.resources.limits | default dict) "memory" }}
+        {{- if kindIs "map" $limit }}{{ $limit = tpl (get $limit "$tplYaml") . | trimAll "\"" }}{{ end }}
+        {{- $limit = $limit | default "" | toString }}
         {{- $unit := regexFind "[A-Za-z]*$" $limit }}
         {{- $bytes := get (dict "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776) $unit }}
         {{- $mebibytes := divf (mulf (trimSuffix $unit $limit) ($bytes | default 1) 0.9) 1048576 | int64 }}
         {{- ternary (printf "%dMiB" $mebibytes) "off" (gt $mebibytes 0) | quote }}
+  # Older versions of NATS' chart have only merge. In newer ones it overrides container.resources, so it reads them.
   merge:
     resources:
-      requests: {cpu: 250m, memory: 256Mi}
-      limits: {memory: 4Gi}               # for two gateways and 10,000 nodes (docs/reference/broker.md#memory)
+      requests:
+        cpu: {$tplYaml: '{{ dig "resources" "requests" "cpu" "250m" .Values.container | toJson }}'}
+        memory: {$tplYaml: '{{ dig "resources" "requests" "memory" "256Mi" .Values.container | toJson }}'}
+      limits:
+        memory: {$tplYaml: '{{ dig "resources" "limits" "memory" "4Gi" .Values.container | toJson }}'}
