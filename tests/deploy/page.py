@@ -2,6 +2,7 @@
 
 import re
 import textwrap
+from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -23,3 +24,16 @@ def admitted_regions(notes: str) -> dict[str, list[str]]:
     """Returns the hosts of each region that Helm's notes list as admitted."""
     [lines] = re.findall(r"admit these other regions.*\n\n((?: .*\n)+)", notes)
     return {region: hosts.split(", ") for region, hosts in re.findall(r"(\S+): (.*)", lines)}
+
+
+def upgrade_problems() -> Iterator[str]:
+    """Yields each upgrade in the manual that does not check the pods before, or wait for them afterwards."""
+    for page in ("deploy/helm/antiphon/README.md", "docs/maintain.md"):
+        for text in re.findall(r"```sh.*?\n(.*?)```", (ROOT / page).read_text(), re.DOTALL):
+            for command in re.finditer(r"helm (?:upgrade|rollback) .*", text):
+                before = text[: command.start()]
+                if "helm upgrade" in command[0] and "rollout status" not in before:
+                    yield f"{page}: nothing checks the pods before {command[0]}"
+                # A StatefulSet that was replaced is not ready until the operator has deleted its pods.
+                if "--wait" not in command[0] and "--cascade=orphan" not in before:
+                    yield f"{page}: --wait is missing in {command[0]}"

@@ -185,6 +185,13 @@ def notes(*options: str) -> str:
     return output.split("\nNOTES:\n")[1]
 
 
+def reach_problems() -> Iterator[str]:
+    for options, way in (([], "add --federations eu"), (["--set-json=federation={}"], "filter by a fact")):
+        text = notes(*options)
+        if "also with a filter" not in text or f"To stay in this region, {way}" not in text:
+            yield f"with {options}, the notes do not explain that filtered requests cross, or lack: {way}"
+
+
 def admitted_problems() -> Iterator[str]:
     add = "--set=peers.ap={a.example.net}"
     for options, expected in (
@@ -233,6 +240,7 @@ def tests() -> Iterator[tuple[str, Iterator[str]]]:
     for changes, message in REFUSED.items():
         yield f"{changes} is refused", refusal_problems(changes, message)
     yield "the notes list the admitted regions", admitted_problems()
+    yield "the notes warn that filtered requests cross too", reach_problems()
     yield "the notes warn of a policy that names other regions", policy_warning_problems()
     yield "the notes name the share of nodes that may be lost", share_problems()
     yield "every version of external-dns finds the names", external_dns_problems()

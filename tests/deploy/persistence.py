@@ -59,5 +59,5 @@ def loss_problems() -> Iterator[str]:
     ]
     for options, loses in cases:
         notes = chart.helm("install", "antiphon", chart.CHART, "-f", VALUES, "--dry-run=client", *options)
-        if ("loses the names of the nodes that are off" in notes) != loses:
+        if ("loses the names of offline nodes" in notes) != loses:
             yield f"{options}: expected {'a' if loses else 'no'} note"

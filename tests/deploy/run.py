@@ -14,6 +14,7 @@ import chart
 import dependency
 import fabric
 import memory
+import page
 import peers
 import persistence
 import pod
@@ -120,6 +121,7 @@ def refused_sets():
 
 def documents():
     check("README.md matches the schema", readme.problems(CHART))
+    check("upgrades in the manual wait for ready pods", page.upgrade_problems())
     check("values.yaml has the schema's defaults", default_problems())
     check("the package contains rules and dashboard", package_problems())
     for values in sorted((ROOT / "deploy/helm").glob("*-values.yaml")):

@@ -4,6 +4,7 @@ mod counted;
 mod early;
 mod expected;
 mod listed;
+mod uninstall;
 pub(crate) mod user;
 
 use std::{cell::Cell, fs, path::Path, time::Duration};
