@@ -63,6 +63,9 @@ const CRATES: &[(&str, &[&str])] = &[
             // The operations.
             "results",
             "aggregate",
+            "outputs",
+            "show_if",
+            "grouping",
             "discovery",
             "reach",
             "rpc",

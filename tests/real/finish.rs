@@ -2,6 +2,7 @@
 
 mod changing;
 mod cron;
+mod grouped;
 mod missed;
 mod named;
 mod signals;

@@ -26,6 +26,7 @@ mod req;
 mod scope;
 mod session;
 mod tasks;
+mod view;
 
 use std::process::ExitCode;
 
@@ -145,6 +146,7 @@ async fn connected(
     }
     client.allow_missing_regions(&environment.allow_missing_regions);
     client.keep_jobs(environment);
+    client.use_options(environment);
     if environment.strict {
         client.require_known_nodes();
     }

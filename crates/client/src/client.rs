@@ -17,10 +17,11 @@ pub(crate) use exchange::{Heard, Sent};
 use crate::config::sources::SourceSettings;
 use crate::config::{AskGateways, Config, Profile};
 use crate::connection::Connection;
-use crate::environment::Environment;
+use crate::environment::{Environment, Terminal};
 use crate::fabric::Fabric;
 use crate::job::{Job, JobSettings};
 use crate::memory::Memory;
+use crate::options::Options;
 use crate::regions::Regions;
 use crate::signer::Signer;
 
@@ -52,7 +53,11 @@ pub struct Client {
     require_filter: bool,
     signer: Signer,
     pub(crate) connection: Connection,
-    regions: Regions,
+    pub(crate) regions: Regions,
+    /// The options of the command line that decide how replies are shown.
+    pub(crate) options: Options,
+    /// The terminal on standard output, if there is one.
+    pub(crate) terminal: Option<Terminal>,
     /// Cancelled when the user interrupts the command.
     pub stop: CancellationToken,
 }
@@ -94,6 +99,8 @@ impl Client {
             signer,
             connection,
             regions,
+            options: Options::default(),
+            terminal: None,
             stop,
         }
     }
@@ -122,6 +129,12 @@ impl Client {
     /// Lets commands leave out the nodes of [`Environment::except`], and store their jobs.
     pub fn keep_jobs(&mut self, environment: &Environment) {
         self.job_settings = Some(JobSettings::of(environment));
+    }
+
+    /// Lets commands show replies as the options and the terminal of an environment require.
+    pub fn use_options(&mut self, environment: &Environment) {
+        self.options = environment.options.clone();
+        self.terminal = environment.terminal;
     }
 
     /// Checks that requests to the nodes of this filter are allowed.

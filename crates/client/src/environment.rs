@@ -11,6 +11,21 @@ use crate::options::Options;
 /// The names of files that stand for standard input.
 const INPUT_NAMES: [&str; 3] = ["-", "/dev/stdin", "/dev/fd/0"];
 
+/// The size of a terminal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Terminal {
+    pub(crate) columns: usize,
+    pub(crate) lines: usize,
+}
+
+impl Terminal {
+    /// Returns a terminal of this size. Serial consoles and some containers report 0, which means 80 by 24.
+    fn new(columns: u16, lines: u16) -> Self {
+        let or = |size: u16, usual| if size == 0 { usual } else { usize::from(size) };
+        Self { columns: or(columns, 80), lines: or(lines, 24) }
+    }
+}
+
 /// Environment variables, the working folder, and whether the user is root. They are read once, so
 /// that tests can set them.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +57,8 @@ pub struct Environment {
     pub stop_at: Option<String>,
     /// The options of the command line. For those that have a public field above, that field counts.
     pub(crate) options: Options,
+    /// The terminal on standard output, if there is one.
+    pub(crate) terminal: Option<Terminal>,
     /// The words of the command line after the program's name, for advice. Empty if they are not known.
     arguments: Vec<String>,
 }
@@ -64,7 +81,22 @@ impl Environment {
         });
         let arguments = std::env::args_os().skip(1).map(|word| word.into_string().ok());
         let arguments = arguments.collect::<Option<_>>().unwrap_or_default();
-        Self { root, logical_folder, own_input: true, arguments, ..Self::new(variables, folder) }
+        let size = rustix::termios::tcgetwinsize(std::io::stdout()).ok();
+        let terminal = size.map(|size| Terminal::new(size.ws_col, size.ws_row));
+        Self {
+            root,
+            logical_folder,
+            own_input: true,
+            terminal,
+            arguments,
+            ..Self::new(variables, folder)
+        }
+    }
+
+    /// Returns this environment with a terminal of this size on standard output.
+    #[must_use]
+    pub fn with_terminal(self, columns: u16, lines: u16) -> Self {
+        Self { terminal: Some(Terminal::new(columns, lines)), ..self }
     }
 
     /// Returns this environment with the options of a command line.

@@ -8,6 +8,7 @@ use antiphon_wire::{Filter, IdError, Identity};
 
 pub use expression::ExpressionError;
 use expression::for_nodes;
+pub(crate) use fact::{Case, build_regex};
 pub use fact::{RegexError, parse_fact};
 pub(crate) use fact::{check_regex, exact};
 

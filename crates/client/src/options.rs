@@ -15,6 +15,9 @@ const EXCEPT: &str = "except";
 const JOB: &str = "job";
 const EXPIRES: &str = "expires";
 const STOP_AT: &str = "stop-at";
+const GROUP: &str = "group";
+const GROUP_BY: &str = "group-by";
+const SHOW_IF: &str = "show-if";
 
 /// The commands that look for nodes, apart from `ping`.
 const SEARCHING: &[&str] =
@@ -31,6 +34,9 @@ pub struct Options {
     pub(crate) job: Option<String>,
     pub(crate) expires: Option<Duration>,
     pub(crate) stop_at: Option<String>,
+    pub(crate) group: bool,
+    pub(crate) group_by: Vec<String>,
+    pub(crate) show_if: Vec<String>,
 }
 
 impl Options {
@@ -46,6 +52,9 @@ impl Options {
             job: values(matches, JOB).pop(),
             expires: values(matches, EXPIRES).pop(),
             stop_at: values(matches, STOP_AT).pop(),
+            group: values(matches, GROUP).contains(&true),
+            group_by: values(matches, GROUP_BY),
+            show_if: values(matches, SHOW_IF),
         }
     }
 }
@@ -59,6 +68,15 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
     let strict = flag(STRICT).help(
         "Exit with 1 if a known node was missed, a site or an allowed region is missing, or a region has no list of its nodes",
     );
+    let group = flag(GROUP).help(
+        "Print one table that groups the nodes by their replies and counts them by region, instead of each reply",
+    );
+    let group_by = option(GROUP_BY, "OUTPUTS")
+        .value_delimiter(',')
+        .value_parser(output_name)
+        .action(ArgAction::Append)
+        .help("Group the nodes by these outputs, such as ensure,arch; dots reach nested values; implies --group");
+    let without_table = ["senders", "reply_to", "display"];
     vec![
         (&["ping"], allow_missing_regions.clone()),
         (SEARCHING, allow_missing_regions),
@@ -90,6 +108,16 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
                 "Send no further batch while more than N nodes are failed or silent: 0, 10 or 5%; needs --batch or --job",
             ),
         ),
+        (&["req"], group.clone().conflicts_with_all(without_table)),
+        (&["facts", "tasks run"], group),
+        (&["req"], group_by.clone().conflicts_with_all(without_table)),
+        (&["facts", "tasks run"], group_by),
+        (
+            &["req"],
+            option(SHOW_IF, "CONDITION").action(ArgAction::Append).conflicts_with("reply_to").help(
+                "Show only the successful replies that match OUTPUT=VALUE, or another of the operators == != =~ < <= > >=; all conditions must hold. This does not select nodes: all of them still run the action",
+            ),
+        ),
     ]
 }
 
@@ -119,6 +147,11 @@ fn flag(long: &'static str) -> Arg {
 /// Returns the values of an option, or none if the command does not have it.
 fn values<T: Clone + Send + Sync + 'static>(matches: &ArgMatches, long: &str) -> Vec<T> {
     matches.try_get_many(long).ok().flatten().into_iter().flatten().cloned().collect()
+}
+
+fn output_name(text: &str) -> Result<String, &'static str> {
+    let name = Some(text.trim()).filter(|name| !name.is_empty());
+    name.map(str::to_owned).ok_or("expected the names of outputs, such as ensure,arch")
 }
 
 fn lifetime(text: &str) -> Result<Duration, String> {

@@ -12,6 +12,29 @@ const ORIGIN: &str = "Antiphon-Origin";
 /// invent any number of them.
 const NODES_MAX: usize = 200_000;
 
+/// The maximum number of regions to remember for one name.
+const NAMESAKES_MAX: usize = 100;
+
+/// The region from which a reply has come.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Place {
+    /// The reply has passed no gateway.
+    Own,
+    Other(String),
+    Unknown,
+}
+
+impl Place {
+    /// Returns the name of the region, given that of the client's own.
+    pub(crate) fn region<'a>(&'a self, own_region: &'a str) -> Option<&'a str> {
+        match self {
+            Self::Own => Some(own_region),
+            Self::Other(region) => Some(region),
+            Self::Unknown => None,
+        }
+    }
+}
+
 /// The origins of the nodes that have answered.
 #[derive(Debug, Default)]
 pub(crate) struct Regions {
@@ -19,11 +42,21 @@ pub(crate) struct Regions {
     remote: BTreeMap<String, String>,
     /// The other nodes.
     local: BTreeSet<String>,
+    /// The regions of the names that have answered from several.
+    namesakes: BTreeMap<String, BTreeSet<Place>>,
 }
 
 impl Regions {
     /// Records the origin of a reply.
     pub(crate) fn record(&mut self, node: &str, region: Option<String>) {
+        let is_same =
+            region.as_deref().map_or_else(|| self.is_local(node), |new| self.of(node) == Some(new));
+        if !is_same && let earlier @ (Place::Own | Place::Other(_)) = self.place(node) {
+            let places = self.namesakes.entry(node.to_owned()).or_default();
+            if places.len() < NAMESAKES_MAX {
+                places.extend([earlier, region.clone().map_or(Place::Own, Place::Other)]);
+            }
+        }
         match region {
             None => {
                 self.remote.remove(node);
@@ -44,6 +77,31 @@ impl Regions {
 
     pub(crate) fn of(&self, node: &str) -> Option<&str> {
         self.remote.get(node).map(String::as_str)
+    }
+
+    /// Returns the origin of a node's latest reply.
+    pub(crate) fn place(&self, node: &str) -> Place {
+        match self.of(node) {
+            Some(region) => Place::Other(region.to_owned()),
+            None if self.local.contains(node) => Place::Own,
+            None => Place::Unknown,
+        }
+    }
+
+    /// Returns the region of a node, unless it has not answered, or its name has answered from several.
+    pub(crate) fn only_region<'a>(&'a self, node: &str, own_region: &'a str) -> Option<&'a str> {
+        let own = || self.local.contains(node).then_some(own_region);
+        self.of(node).or_else(own).filter(|_| !self.namesakes.contains_key(node))
+    }
+
+    /// Returns the regions of a name that has answered from several, and otherwise none.
+    pub(crate) fn namesakes(&self, node: &str) -> impl Iterator<Item = &Place> {
+        self.namesakes.get(node).into_iter().flatten()
+    }
+
+    /// Returns true if a reply has passed a gateway.
+    pub(crate) fn has_remote(&self) -> bool {
+        !self.remote.is_empty() || !self.namesakes.is_empty()
     }
 }
 

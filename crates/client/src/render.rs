@@ -3,6 +3,7 @@
 mod duration;
 mod facts;
 mod footer;
+mod groups;
 mod json;
 mod ping;
 mod pretty;
@@ -15,13 +16,16 @@ use serde::Serialize;
 
 pub use duration::{short, whole_ms};
 pub use facts::{FactCount, facts_json, facts_text, tally};
+pub(crate) use footer::finished_line;
 pub use footer::{footer, verbose_footer};
-pub(crate) use json::results_document;
+pub(crate) use groups::{Form, Space, groups_text};
 pub use json::results_json;
+pub(crate) use json::{Additions, results_document};
 pub(crate) use ping::ping_document;
 pub use ping::{PingAnswer, PingOutcome, ping_json, ping_line, ping_summary};
 pub use reply::{Show, replies, senders, summaries};
 pub use style::Style;
+pub(crate) use tasks::task_values;
 pub use tasks::{Tally, TaskRun, TaskRunDocument};
 
 use crate::fabric::Missing;

@@ -91,6 +91,11 @@ impl RpcReply {
             time: SystemTime::UNIX_EPOCH + time,
         }
     }
+
+    /// Returns the message of a failure, or the description of its status if it has none.
+    pub(crate) fn reason(&self) -> &str {
+        if self.message.is_empty() { self.status.text() } else { &self.message }
+    }
 }
 
 /// The results of one RPC request, from all nodes and batches.

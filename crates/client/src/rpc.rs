@@ -1,11 +1,15 @@
 //! Runs an action on nodes and collects their replies.
 
+mod gathered;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use antiphon_wire::{Agent, Collective, Filter, IdError, Identity, RequestId};
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 
+pub(crate) use self::gathered::Gathered;
 use crate::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
 use crate::connection::ConnectionError;
 use crate::ddl::AgentDdl;
@@ -13,6 +17,7 @@ use crate::discovery::Continue;
 use crate::error::one_line;
 use crate::job::{NodeResult, State};
 use crate::reach::{Guess, RouteWatch, RuleWatch};
+use crate::regions::Place;
 use crate::request::{Ask, new_request_id};
 use crate::results::{Results, RpcReply, Stats};
 use crate::text::clean;
@@ -102,7 +107,7 @@ pub async fn call(
     call: &Call<'_>,
     progress: &mut dyn FnMut(Progress<'_>),
 ) -> Result<Results, CallError> {
-    call_on(Recipients::Awaited, client, call, progress).await
+    Ok(call_on(Recipients::Awaited, client, call, progress).await?.results)
 }
 
 /// Runs an action like [`call`], with a request id that the caller chose.
@@ -115,7 +120,7 @@ pub async fn call_as(
     call: &Call<'_>,
     progress: &mut dyn FnMut(Progress<'_>),
 ) -> Result<Results, CallError> {
-    run(client, id, call, Recipients::Awaited, progress).await
+    Ok(run(client, id, call, Recipients::Awaited, progress).await?.results)
 }
 
 /// Runs an action like [`call`], on nodes that may not have shown their regions.
@@ -124,7 +129,7 @@ pub(crate) async fn call_on(
     client: &mut Client,
     call: &Call<'_>,
     progress: &mut dyn FnMut(Progress<'_>),
-) -> Result<Results, CallError> {
+) -> Result<Gathered, CallError> {
     let id = new_request_id(client.signer().version()).map_err(ExchangeError::from)?;
     run(client, id, call, recipients, progress).await
 }
@@ -135,7 +140,7 @@ async fn run(
     call: &Call<'_>,
     recipients: Recipients,
     progress: &mut dyn FnMut(Progress<'_>),
-) -> Result<Results, CallError> {
+) -> Result<Gathered, CallError> {
     let main = client.config.main_collective.clone();
     let ttl = client.config.ttl;
     let nodes = call.nodes.map_or(1, <[Identity]>::len);
@@ -196,6 +201,10 @@ struct Run<'a, 'c> {
     /// The time at which the first batch was published.
     started: Option<Instant>,
     results: Results,
+    /// The origin of each reply.
+    places: Vec<Place>,
+    /// The asked nodes that have not replied, among those that share their name. The statistics count names.
+    namesakes: BTreeSet<(String, Place)>,
     rules: Option<RuleWatch<'a>>,
 }
 
@@ -225,6 +234,8 @@ impl<'a, 'c> Run<'a, 'c> {
             ttl,
             started: None,
             results,
+            places: Vec::new(),
+            namesakes: BTreeSet::new(),
             rules: None,
         })
     }
@@ -312,7 +323,17 @@ impl<'a, 'c> Run<'a, 'c> {
         progress: &mut dyn FnMut(Progress<'_>),
     ) -> Result<Continue, CallError> {
         let until = deadline(Instant::now(), self.call.timeout);
-        while !self.results.stats.is_complete(&mut group) {
+        let earlier_namesakes = self.namesakes.len();
+        if let Targets::Nodes(nodes) = group {
+            let regions = &self.exchange.lend_client().0.regions;
+            for node in nodes {
+                let places = regions.namesakes(node.as_str());
+                self.namesakes.extend(places.map(|place| (node.to_string(), place.clone())));
+            }
+        }
+        while !self.results.stats.is_complete(&mut group)
+            || self.namesakes.len() > earlier_namesakes
+        {
             let silent = &self.results.stats.no_responses;
             let next = match &mut self.rules {
                 Some(rules) => Box::pin(rules.next(&mut self.exchange, silent, until)).await?,
@@ -320,7 +341,11 @@ impl<'a, 'c> Run<'a, 'c> {
             };
             match next {
                 Next::Answer { transport, .. } => match transport.reply() {
-                    Ok(reply) => self.enter(RpcReply::read(&reply), progress),
+                    Ok(reply) => {
+                        let regions = &self.exchange.lend_client().0.regions;
+                        let place = regions.place(transport.sender().unwrap_or_default());
+                        self.enter(RpcReply::read(&reply), place, progress);
+                    }
                     Err(error) => {
                         let message = "its reply is invalid".to_owned();
                         let result = NodeResult { state: State::Failed, message };
@@ -339,7 +364,7 @@ impl<'a, 'c> Run<'a, 'c> {
         Ok(Continue::Yes)
     }
 
-    fn enter(&mut self, reply: RpcReply, progress: &mut dyn FnMut(Progress<'_>)) {
+    fn enter(&mut self, reply: RpcReply, place: Place, progress: &mut dyn FnMut(Progress<'_>)) {
         let Results { stats, replies, .. } = &mut self.results;
         if replies.len() >= stats.discovered.saturating_add(SURPLUS_MAX) {
             let trouble = format!("ignored a reply from {}: too many replies", reply.sender);
@@ -348,19 +373,19 @@ impl<'a, 'c> Run<'a, 'c> {
         let result = if reply.status.is_ok() {
             State::Done.into()
         } else {
-            let message = Some(reply.message.as_str()).filter(|text| !text.is_empty());
-            NodeResult {
-                state: State::Failed,
-                message: message.unwrap_or(reply.status.text()).to_owned(),
-            }
+            NodeResult { state: State::Failed, message: reply.reason().to_owned() }
         };
         self.exchange.note_reply(&reply.sender, result);
         stats.count(&reply);
+        if !self.namesakes.is_empty() {
+            self.namesakes.remove(&(reply.sender.clone(), place.clone()));
+        }
         replies.push(reply);
+        self.places.push(place);
         progress(Progress::Answer(stats));
     }
 
-    async fn finish(mut self) -> Results {
+    async fn finish(mut self) -> Gathered {
         let elapsed = self.started.map(|started| started.elapsed());
         self.results.stats.request_time = elapsed.unwrap_or_default();
         // The connection may have closed already.
@@ -368,6 +393,6 @@ impl<'a, 'c> Run<'a, 'c> {
             self.exchange.lend_client().0.connection.unsubscribe(ping).await.ok();
         }
         self.exchange.close().await.ok();
-        self.results
+        Gathered { results: self.results, places: self.places, silent_namesakes: self.namesakes }
     }
 }

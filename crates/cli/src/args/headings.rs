@@ -9,13 +9,14 @@ use clap::{Arg, Command};
 const COMMANDS: [&str; 7] = ["ping", "find", "req", "facts", "tasks", "playbook", "jobs"];
 
 /// The common options by their long names, each with a help text that fits one line.
-const COMMON: [(&str, &str); 7] = [
+const COMMON: [(&str, &str); 8] = [
     ("job", "Act once on each node; repeat until it exits with 0"),
     ("wc", "Only nodes with this class"),
     ("wf", "Only nodes with this fact: name=value"),
     ("wi", "Only nodes with this name, or a /regex/"),
     ("federations", "Only these regions"),
     ("batch", "The number of nodes to ask at once"),
+    ("group", "Group the replies by value and by region"),
     ("json", "Print JSON"),
 ];
 
@@ -36,7 +37,7 @@ const HEADINGS: [(&str, &[&str]); 8] = [
             "reply-to",
         ],
     ),
-    ("Output", &["output", "display", "senders", "sort", "verbose", "np"]),
+    ("Output", &["group-by", "show-if", "output", "display", "senders", "sort", "verbose", "np"]),
     ("Source of tasks", &["server", "modules", "environment"]),
     ("Discovery", &["dm", "do", "query", "discovery-timeout", "discovery-window", "region-fact"]),
     ("Configuration", &["config"]),

@@ -15,7 +15,7 @@ const USE_CHORIA: &str = "only Choria's client has this option; with /usr/lib/an
                           on the PATH, 'choria' also stops if a region is missing";
 
 /// All slips. A word may have several cures.
-const SLIPS: [Slip; 9] = [
+const SLIPS: [Slip; 10] = [
     Slip { commands: &[], words: &["demo"], cure: "the demo is 'antiphon lab demo'" },
     Slip {
         commands: &[],
@@ -36,19 +36,20 @@ const SLIPS: [Slip; 9] = [
     },
     Slip {
         commands: &["req", "facts"],
-        words: &["--table", "--jsonl"],
-        cure: "use '-o json', and format the result with a program such as jq",
+        words: &["--table"],
+        cure: "use '--group' for a table of the replies, and '--group-by' to choose its columns",
     },
     Slip {
         commands: &["req"],
         words: &["--filter-replies"],
-        cure: "use '--display ok' or '--display failed', or filter '-o json' with a program such as jq",
+        cure: "use '--show-if OUTPUT=VALUE' to select replies by value, or '--display failed'",
     },
     Slip {
         commands: &["req", "facts"],
-        words: &["--table", "--jsonl", "--filter-replies"],
-        cure: USE_CHORIA,
+        words: &["--jsonl"],
+        cure: "use '-o json', and format the result with a program such as jq",
     },
+    Slip { commands: &["req", "facts"], words: &["--jsonl"], cure: USE_CHORIA },
 ];
 
 /// Adds the cure to the error, if it is about a known slip. `command` is the first word after

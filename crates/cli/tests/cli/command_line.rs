@@ -125,8 +125,9 @@ fn slips_are_answered_with_their_cure() {
         ("rpc rpcutil ping", "'antiphon req'"),
         ("jobs list", "leave out 'list'"),
         ("regions list", "leave out 'list'"),
-        ("req rpcutil ping --table", "'-o json'"),
-        ("req rpcutil ping --filter-replies=ok()", "'--display ok'"),
+        ("req rpcutil ping --table", "'--group'"),
+        ("req rpcutil ping --jsonl", "'-o json'"),
+        ("req rpcutil ping --filter-replies=ok()", "'--show-if OUTPUT=VALUE'"),
     ] {
         let wrong = antiphon(&line.split(' ').collect::<Vec<_>>());
         assert_eq!((code(&wrong), stdout(&wrong)), (64, ""), "{line}");

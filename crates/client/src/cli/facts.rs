@@ -7,7 +7,8 @@ use clap::Args;
 use serde_json::{Map, Value};
 
 use super::discovery::Found;
-use super::progress::call_with_bar;
+use super::progress::call_with_bar_on;
+use super::view::{Fleet, Replies, View, mention_failures, verdict};
 use super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude, prepare,
     public_result, with_client,
@@ -17,9 +18,9 @@ use crate::client::Client;
 use crate::console::Console;
 use crate::ddl::find;
 use crate::environment::Environment;
-use crate::render::{facts_text, footer, tally, verbose_footer};
+use crate::render::{facts_text, finished_line, footer, tally, verbose_footer};
 use crate::results::Results;
-use crate::rpc::Call;
+use crate::rpc::{Call, Gathered, Recipients};
 
 const AGENT: &str = "rpcutil";
 const ACTION: &str = "get_fact";
@@ -56,7 +57,8 @@ impl FactsArgs {
     /// Asks the nodes for the fact and prints the distribution of its values.
     pub async fn run(mut self, console: &mut Console, environment: &Environment) -> ExitCode {
         self.filter.warn_of_empty_condition(console);
-        let filter = self.filter.filter(Some(AGENT));
+        let view = View::of_fact(&environment.options, self.format, &self.fact);
+        let filter = view.and_then(|_| self.filter.filter(Some(AGENT)));
         if let Err(error) = prepare(&mut self.discovery, filter, console, environment).await {
             return conclude(Err(error), console);
         }
@@ -78,29 +80,51 @@ impl FactsArgs {
     }
 
     async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
-        let (results, found) = self.gather(session).await?;
-        let console = &mut *session.console;
+        let view = View::of_fact(&session.client.options, self.format, &self.fact)?;
+        let (gathered, found) = self.gather(session).await?;
+        let results = &gathered.results;
         if results.stats.responses() == 0 {
-            return Err(found.fail(CommandError::NoResponses, console));
+            return Err(found.fail(CommandError::NoResponses, session.console));
         }
+        let fleet = Fleet { replies: Replies::Action(&gathered), found: &found, absent: &[] };
+        mention_failures(&fleet, session);
+        let verdict = verdict(&gathered, session.console);
+        if view.is_grouped {
+            view.print_table(&fleet, session).await?;
+            let footer = if self.verbose { verbose_footer } else { finished_line };
+            session.console.print(&footer(&results.stats, session.console.style))?;
+        } else {
+            self.print_counts(results, &view, &fleet, session).await?;
+        }
+        let exit = found.end(verdict, session.console);
+        session.end();
+        Ok(exit)
+    }
+
+    /// Prints the number of nodes with each value, as Choria does.
+    async fn print_counts(
+        &self,
+        results: &Results,
+        view: &View,
+        fleet: &Fleet<'_>,
+        session: &mut Session<'_>,
+    ) -> Result<(), CommandError> {
         for reply in results.replies.iter().filter(|reply| !reply.status.is_ok()) {
-            console.warn(&format!("{} failed: {}", reply.sender, reply.message));
+            session.console.warn(&format!("{} failed: {}", reply.sender, reply.message));
         }
         let counts = tally(&results.replies);
         if self.format.is_document() {
-            console.print(&self.format.write(&counts, 2))?;
-        } else {
-            let nodes = self.show_nodes || self.verbose;
-            let report = facts_text(&self.fact, &counts, nodes, self.reverse);
-            let render = if self.verbose { verbose_footer } else { footer };
-            let footer = render(&results.stats, console.style);
-            console
-                .print(&format!("{report}{footer}{}", found.reach.shortfall.missing().footer()))?;
+            return Ok(session.console.print(&self.format.write(&counts, 2))?);
         }
-        Ok(found.end(Verdict::of(&results.stats), console))
+        let nodes = self.show_nodes || self.verbose;
+        let report = facts_text(&self.fact, &counts, nodes, self.reverse);
+        let render = if self.verbose { verbose_footer } else { footer };
+        let footer = render(&results.stats, session.console.style);
+        let missing = fleet.found.reach.shortfall.missing().footer();
+        view.print_blocks(&format!("{report}{footer}{missing}"), fleet, session).await
     }
 
-    async fn gather(&self, session: &mut Session<'_>) -> Result<(Results, Found), CommandError> {
+    async fn gather(&self, session: &mut Session<'_>) -> Result<(Gathered, Found), CommandError> {
         let wanted = self.filter.wanted_for(AGENT, ACTION, &session.client.config)?;
         let mut found = self.discovery.nodes(&wanted, session).await?;
         if found.nodes.is_empty() {
@@ -119,12 +143,15 @@ impl FactsArgs {
             timeout: listen.saturating_add(ddl.timeout()),
         };
         let bar = !self.format.is_document();
-        let mut results = call_with_bar(session.client, &request, bar, session.console).await?;
+        let mut gathered =
+            call_with_bar_on(Recipients::Awaited, session.client, &request, bar, session.console)
+                .await?;
+        let results = &mut gathered.results;
         results.stats.discover_time = found.duration;
         let silent = results.stats.no_responses.iter().map(String::as_str).collect();
         found
             .explain_silence(silent, self.discovery.purpose(session.client, &wanted), session)
             .await;
-        Ok((results, found))
+        Ok((gathered, found))
     }
 }

@@ -59,6 +59,7 @@ pub(super) async fn open(
         return Ok(OpenJob { job: Job::unnamed(work), ..OpenJob::default() });
     };
     let exceptions = Exceptions::read(settings, session.console)?;
+    exceptions.check_selections(&work)?;
     let job = match (&settings.name, exceptions.stored) {
         (Some(_), Some(path)) => {
             let problem = format!("{} is the file of a job, but {JOB} names one", path.display());
@@ -115,6 +116,19 @@ impl<'a> Exceptions<'a> {
         let lists = lists?;
         lists.iter().flat_map(|list| &list.troubles).for_each(|trouble| console.warn(trouble));
         Ok(Self { stored: stored.first().map(|path| path.as_path()), lists })
+    }
+
+    /// Refuses a result of the command's own action that `--show-if` has narrowed.
+    fn check_selections(&self, work: &Work) -> Result<(), CommandError> {
+        let mut selections = self.lists.iter().flat_map(|list| &list.selections);
+        if !selections.any(|(agent, action)| work.action == Work::request(agent, action)) {
+            return Ok(());
+        }
+        let problem = format!(
+            "this result of {} has only the replies that --show-if selected, so the other nodes would run the action again; use a complete result, or --job",
+            work.action
+        );
+        Err(CommandError::Option { option: EXCEPT, problem })
     }
 
     fn add_lists_to(self, mut job: Job) -> Result<OpenJob, CommandError> {

@@ -1,6 +1,7 @@
 //! `antiphon req`: runs an action on nodes.
 
 mod absent;
+mod print;
 mod run;
 
 use std::process::ExitCode;
@@ -107,7 +108,7 @@ impl ReqArgs {
     pub async fn run(mut self, console: &mut Console, environment: &Environment) -> ExitCode {
         // Reports mistakes in the request before connecting to a broker.
         let planned = self.connect.profile(environment);
-        let planned = planned.and_then(|profile| self.plan(&profile.config));
+        let planned = planned.and_then(|profile| self.plan(&profile.config, &environment.options));
         let prepared = match planned {
             Ok(plan) if plan.is_for_any_node() => refuse_list("the broker", environment),
             Ok(plan) => {
@@ -136,13 +137,15 @@ impl ReqArgs {
     }
 
     async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
-        let plan = self.plan(&session.client.config)?;
+        let plan = self.plan(&session.client.config, &session.client.options)?;
         if self.format.is_document() && !matches!(self.show(), Show::Described | Show::All) {
             session.console.warn(
                 "--display does not apply to JSON or YAML; to pass on those nodes, use --senders",
             );
         }
-        self.ask(&plan, session).await
+        let exit = self.ask(&plan, session).await;
+        session.end();
+        exit
     }
 
     fn show(&self) -> Show {

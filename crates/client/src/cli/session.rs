@@ -12,13 +12,28 @@ pub(super) struct Session<'a> {
     pub(super) console: &'a mut Console,
     /// The regions that may be missing, because a person has dismissed them from the command's job.
     pub(super) dismissed_regions: BTreeSet<String>,
+    /// The message that follows the closing lines of the command.
+    pub(super) last_line: Option<String>,
     /// The notes that were printed. Limit: a few for each region.
     notes: BTreeSet<String>,
 }
 
 impl<'a> Session<'a> {
     pub(super) fn new(client: &'a mut Client, console: &'a mut Console) -> Self {
-        Self { client, console, dismissed_regions: BTreeSet::new(), notes: BTreeSet::new() }
+        Self {
+            client,
+            console,
+            dismissed_regions: BTreeSet::new(),
+            last_line: None,
+            notes: BTreeSet::new(),
+        }
+    }
+
+    /// Prints the last line of the command, if it has one.
+    pub(super) fn end(&mut self) {
+        if let Some(line) = self.last_line.take() {
+            self.console.say(&line);
+        }
     }
 
     /// Prints a note only once, although a playbook looks for nodes several times.

@@ -106,6 +106,8 @@ struct Names {
     failed: Vec<String>,
     /// The nodes that were asked for a result, and did not answer.
     silent: Vec<String>,
+    /// The agents and actions of the results that `--show-if` has narrowed.
+    selections: Vec<(String, String)>,
     /// True if a list of nodes to spare may have cells, keys or values besides its names.
     has_other_cells: bool,
     /// The column or key whose nodes are asked, and another one with full host names.
@@ -169,6 +171,7 @@ impl Names {
             left_out: Vec::new(),
             failed: Vec::new(),
             silent: Vec::new(),
+            selections: Vec::new(),
             has_other_cells: false,
             choice: None,
         }

@@ -79,16 +79,26 @@ pub(crate) fn check_regex(text: &str) -> Result<(), RegexError> {
 /// Compiles a regular expression as nodes do, which ignore case (go-choria
 /// `filter/facts/matchers.go`).
 fn compile(text: &str) -> Result<regex::Regex, RegexError> {
-    let body = text.trim_matches('/');
+    build_regex(text.trim_matches('/'), Case::Ignored)
+        .map_err(|detail| RegexError { text: text.to_owned(), detail })
+}
+
+/// The treatment of upper and lower case in a regular expression.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Case {
+    Ignored,
+    Significant,
+}
+
+/// Compiles a regular expression without slashes. The error describes the mistake on one line.
+pub(crate) fn build_regex(body: &str, case: Case) -> Result<regex::Regex, String> {
     if body.is_empty() {
         // A shell turns `/$ROLE/` into `//` if the variable is not set.
-        let detail = "it is empty; write /.*/ for everything".to_owned();
-        return Err(RegexError { text: text.to_owned(), detail });
+        return Err("it is empty; write /.*/ for everything".to_owned());
     }
-    RegexBuilder::new(body).case_insensitive(true).build().map_err(|error| {
+    RegexBuilder::new(body).case_insensitive(case == Case::Ignored).build().map_err(|error| {
         let detail = error.to_string();
-        let detail = detail.lines().last().unwrap_or_default().trim_start_matches("error: ");
-        RegexError { text: text.to_owned(), detail: detail.to_owned() }
+        detail.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()
     })
 }
 

@@ -69,6 +69,13 @@ impl JobSettings {
     }
 }
 
+impl Work {
+    /// Returns the [`action`](Self::action) of a request to an agent.
+    pub(crate) fn request(agent: &str, action: &str) -> String {
+        format!("req {agent} {action}")
+    }
+}
+
 impl std::fmt::Debug for Work {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         // The inputs may be secret.

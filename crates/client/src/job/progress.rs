@@ -29,7 +29,7 @@ pub(crate) struct Progress {
     /// The ids of the tasks whose results are not known.
     pub(crate) tasks: Labels,
     /// The regions of nodes that are not done, as far as they are known.
-    pub(super) regions: Labels,
+    pub(crate) regions: Labels,
     pub(crate) scope: Scope,
     /// The regions that the job has reached. Limit: those that gateways report.
     pub(crate) covered: BTreeSet<String>,

@@ -31,8 +31,8 @@ pub fn tally(replies: &[RpcReply]) -> BTreeMap<String, FactCount> {
         let count = counts.entry(value).or_default();
         count.count += 1;
         count.identities.push(reply.sender.clone());
-        count.identities.sort();
     }
+    counts.values_mut().for_each(|count| count.identities.sort());
     counts
 }
 

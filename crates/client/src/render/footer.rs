@@ -14,19 +14,24 @@ const COLUMNS: usize = 3;
 /// Formats the short statistics: `Finished processing 3 / 3 hosts in 542ms`, then the nodes that
 /// did not answer, and those with unexpected replies.
 pub fn footer(stats: &Stats, style: Style) -> String {
+    finished_line(stats, style) + &missing_and_unexpected(stats, NAMES_MAX)
+}
+
+/// Formats the first line of the short statistics.
+pub(crate) fn finished_line(stats: &Stats, style: Style) -> String {
     let paint = |count: usize| match (stats.responses(), stats.discovered) {
         (0, _) => style.red(&count.to_string()),
-        (responses, discovered) if responses != discovered => style.yellow(&count.to_string()),
+        (responses, discovered) if responses != discovered || stats.failed > 0 => {
+            style.yellow(&count.to_string())
+        }
         _ => style.green(&count.to_string()),
     };
-    let mut out = format!(
+    format!(
         "Finished processing {} / {} hosts in {}\n",
         paint(stats.responses()),
         paint(stats.discovered),
         short(stats.discover_time + stats.request_time),
-    );
-    out.push_str(&missing_and_unexpected(stats, NAMES_MAX));
-    out
+    )
 }
 
 /// Formats all statistics, with the names of all nodes.

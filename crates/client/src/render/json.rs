@@ -10,10 +10,22 @@ use crate::aggregate::summarise;
 use crate::ddl::Action;
 use crate::results::{Results, RpcReply, Stats};
 
+/// The parts of the document that Choria's format lacks.
+#[derive(Default)]
+pub(crate) struct Additions<'a> {
+    /// The region of each reply. Empty if the document names no regions.
+    pub(crate) regions: Vec<&'a str>,
+    /// The conditions of `--show-if`, which mark a document that lacks some replies.
+    pub(crate) show_if: Vec<&'a str>,
+    pub(crate) context: Context,
+}
+
 #[derive(Serialize)]
 struct Document<'a> {
     agent: &'a str,
     action: &'a str,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    show_if: Vec<&'a str>,
     replies: Vec<Reply<'a>>,
     request_stats: RequestStats<'a>,
     summaries: Map<String, Value>,
@@ -29,6 +41,8 @@ struct Reply<'a> {
     statusmsg: &'a str,
     data: Value,
     time_utc: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    region: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -49,20 +63,23 @@ struct RequestStats<'a> {
 /// Returns the results as JSON: agent, action, replies, statistics (durations in nanoseconds) and
 /// summaries, indented by three spaces.
 pub fn results_json(results: &Results, action: &Action) -> String {
-    json(&results_document(results, action, Context::default()), 3)
+    json(&results_document(results, action, Additions::default()), 3)
 }
 
 /// Returns the document that [`results_json`] writes.
 pub(crate) fn results_document<'a>(
     results: &'a Results,
     action: &'a Action,
-    context: Context,
+    Additions { regions, show_if, context }: Additions<'a>,
 ) -> impl Serialize + use<'a> {
     let summaries = summarise(action, &results.replies);
+    let mut regions = regions.into_iter();
+    let reply = |reply| Reply { region: regions.next(), ..reply_json(reply, action) };
     Document {
+        show_if,
         agent: &results.agent,
         action: &results.action,
-        replies: results.replies.iter().map(|reply| reply_json(reply, action)).collect(),
+        replies: results.replies.iter().map(reply).collect(),
         request_stats: stats_json(&results.stats),
         summaries: summaries.into_iter().map(|(name, sum)| (name, sum.to_json())).collect(),
         context,
@@ -81,6 +98,7 @@ fn reply_json<'a>(reply: &'a RpcReply, action: &'a Action) -> Reply<'a> {
         statusmsg: &reply.message,
         data: Value::Object(data),
         time_utc: humantime::format_rfc3339_seconds(reply.time).to_string(),
+        region: None,
     }
 }
 

@@ -217,6 +217,16 @@ fn node(outcome: &Outcome, style: Style) -> String {
     out
 }
 
+/// Returns the values by which the result of a task is grouped: its output, and what it wrote to standard
+/// error.
+pub(crate) fn task_values(outcome: &Outcome) -> Map<String, Value> {
+    let mut values = shown(&outcome.output);
+    if !outcome.stderr.is_empty() {
+        values.entry("stderr").or_insert_with(|| outcome.stderr.as_str().into());
+    }
+    values
+}
+
 /// Returns the output of a task, without the part that the task marks as secret (revision 6 of the
 /// task specification).
 fn shown(output: &Map<String, Value>) -> Map<String, Value> {

@@ -2,6 +2,7 @@
 
 mod amending;
 mod brakes;
+mod grouped;
 mod holds;
 mod identity;
 mod listed;

@@ -14,6 +14,7 @@ mod evidence;
 mod except;
 mod filters;
 mod golden;
+mod grouping;
 mod jobs;
 mod keys;
 mod machines;

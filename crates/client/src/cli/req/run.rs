@@ -8,21 +8,22 @@ use serde_json::{Map, Value};
 
 use super::super::discovery::{Found, Way};
 use super::super::job::{Chosen, Sequence, Steps};
-use super::super::names::plain_names;
 use super::super::progress::call_with_bar_on;
 use super::super::{CommandError, Verdict, job};
-use super::{ReqArgs, absent};
+use super::print::Report;
+use super::{DisplayArg, ReqArgs, absent};
 use crate::cli::session::Session;
+use crate::cli::view::View;
 use crate::client::Client;
 use crate::config::Config;
 use crate::ddl::{Action, AgentDdl, find};
 use crate::discovery::Wanted;
 use crate::job::{Acting, Inputs, Job, Reason, State, Work};
 use crate::limit::Limit;
+use crate::options::Options;
 use crate::reach::{Audience, Guess};
-use crate::render::{self, Context, Show, Style};
 use crate::results::{Results, Stats};
-use crate::rpc::{Call, Recipients, send_only};
+use crate::rpc::{Call, Gathered, Recipients, send_only};
 
 /// The agent whose requests change nothing, so that they need no stored job.
 const HARMLESS_AGENT: &str = "rpcutil";
@@ -34,6 +35,7 @@ pub(super) struct Plan {
     data: Map<String, Value>,
     wanted: Wanted,
     limit: Option<Limit>,
+    view: View,
 }
 
 impl Plan {
@@ -82,7 +84,7 @@ impl Steps for RequestSteps<'_> {
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         if found.nodes.is_empty() && absent.is_empty() {
-            self.args.print_empty(self.plan, found, session)
+            self.args.print_empty(self.plan, found, session).await
         } else {
             self.args.send(self.plan, found, absent, session).await
         }
@@ -90,7 +92,7 @@ impl Steps for RequestSteps<'_> {
 }
 
 impl ReqArgs {
-    pub(super) fn plan(&self, config: &Config) -> Result<Plan, CommandError> {
+    pub(super) fn plan(&self, config: &Config, options: &Options) -> Result<Plan, CommandError> {
         self.connect.check_region()?;
         self.filter.check_for_action()?;
         let ddl = find(&self.agent, &config.libraries)?;
@@ -99,7 +101,14 @@ impl ReqArgs {
         if ddl.metadata.service {
             self.discovery.check_service(&wanted)?;
         }
+        let view = View::of_action(options, self.format, &self.agent, &action)?;
+        if !view.conditions.is_empty() && self.display == Some(DisplayArg::Failed) {
+            let problem =
+                "selects only successful replies, so --display failed would show none".to_owned();
+            return Err(CommandError::Option { option: "--show-if", problem });
+        }
         Ok(Plan {
+            view,
             data: action.inputs(&self.inputs)?,
             action,
             wanted,
@@ -162,7 +171,7 @@ impl ReqArgs {
         let mut compared = plan.data.clone();
         compared.retain(|name, _| given.contains(name));
         Ok(Work {
-            action: format!("req {} {}", self.agent, self.action),
+            action: Work::request(&self.agent, &self.action),
             selection: job::selection_of_command(&plan.wanted, way, &self.batch, client).await?,
             inputs: Inputs { compared: compared.into(), all: plan.data.clone().into() },
             has_secrets: false,
@@ -197,33 +206,30 @@ impl ReqArgs {
         Ok(absent)
     }
 
-    /// Prints the result of a command that has no node left to ask, for the program that reads it.
-    fn print_empty(
+    /// Prints the result of a command that has no node left to ask: a document for the program that reads
+    /// it, or the table with the nodes of earlier runs.
+    async fn print_empty(
         &self,
         plan: &Plan,
         found: &Found,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
-        if self.format.is_document() {
-            let results = self.empty_results();
-            let context = found.context(session.client);
-            session.console.print(&self.text(
-                &results,
-                &plan.action,
-                context,
-                session.console.style,
-            ))?;
+        if self.format.is_document() || plan.view.is_grouped {
+            let gathered = &self.no_replies();
+            let report =
+                Report { action: &plan.action, view: &plan.view, gathered, found, absent: &[] };
+            self.print(report, session).await?;
         }
         Ok(Verdict::Good)
     }
 
-    fn empty_results(&self) -> Results {
-        Results {
+    fn no_replies(&self) -> Gathered {
+        Gathered::new(Results {
             agent: self.agent.clone(),
             action: self.action.clone(),
             replies: Vec::new(),
             stats: Stats::new(String::new(), std::iter::empty()),
-        }
+        })
     }
 
     /// Runs the action and prints the replies. The nodes in `absent` only count as having no reply.
@@ -255,19 +261,20 @@ impl ReqArgs {
             return Ok(Verdict::Good);
         }
         let bar = !self.no_progress && !self.is_terse();
-        let mut results = if is_service || !nodes.is_empty() {
+        let mut gathered = if is_service || !nodes.is_empty() {
             // Unless its output is terse, the command has already written to standard error.
             let guess = if self.is_terse() { Guess::AtTimeout } else { Guess::Early };
             let recipients =
                 if found.have_answered { Recipients::Awaited } else { Recipients::Named(guess) };
             call_with_bar_on(recipients, session.client, &request, bar, session.console).await?
         } else {
-            self.empty_results()
+            self.no_replies()
         };
-        results.stats.discover_time = found.duration;
         if self.sort {
-            results.replies.sort_by(|a, b| a.sender.cmp(&b.sender));
+            gathered.sort();
         }
+        let results = &mut gathered.results;
+        results.stats.discover_time = found.duration;
         if !is_service {
             let silent = results.stats.no_responses.iter().map(String::as_str).collect();
             found.explain_silence(silent, purpose, session).await;
@@ -276,14 +283,12 @@ impl ReqArgs {
         }
         results.stats.discovered += absent.len();
         results.stats.no_responses.extend(absent.iter().map(ToString::to_string));
-        let mut verdict = Verdict::of(&results.stats);
-        let context = found.context(session.client);
-        let mut text = self.text(&results, &plan.action, context, session.console.style);
-        if self.senders {
-            (text, verdict) = plain_names(text.lines(), verdict, session.console);
-        }
-        session.console.print(&text)?;
-        Ok(verdict)
+        let gathered = &gathered;
+        self.print(
+            Report { action: &plan.action, view: &plan.view, gathered, found, absent },
+            session,
+        )
+        .await
     }
 
     fn call<'a>(&self, plan: &'a Plan, nodes: Option<&'a [Identity]>, client: &Client) -> Call<'a> {
@@ -300,22 +305,7 @@ impl ReqArgs {
     }
 
     /// Returns true if the output is meant for programs only.
-    fn is_terse(&self) -> bool {
+    pub(super) fn is_terse(&self) -> bool {
         self.format.is_document() || self.senders
-    }
-
-    fn text(&self, results: &Results, action: &Action, context: Context, style: Style) -> String {
-        if self.senders {
-            let show = if self.display.is_some() { self.show() } else { Show::All };
-            return render::senders(results, action, show);
-        }
-        if self.format.is_document() {
-            return self.format.write(&render::results_document(results, action, context), 3);
-        }
-        let render = if self.verbose { render::verbose_footer } else { render::footer };
-        let footer = render(&results.stats, style);
-        let replies = render::replies(results, action, self.show(), self.verbose, style);
-        let summaries = render::summaries(results, action, style);
-        format!("{replies}{summaries}\n{footer}{}", context.missing.footer())
     }
 }

@@ -5,6 +5,7 @@ use indicatif::ProgressBar;
 use super::super::{CommandError, FormatArgs, Verdict};
 use crate::cli::progress::new_bar;
 use crate::cli::session::Session;
+use crate::cli::view::{Fleet, View, mention_failures};
 use crate::console::Console;
 use crate::render::{Context, TaskRun};
 use crate::tasks::{Event, Outcome, State, TaskId};
@@ -56,39 +57,48 @@ impl Bar {
 }
 
 /// The options for the report.
-#[derive(Debug)]
-pub(super) struct Display {
+pub(super) struct Display<'a> {
     pub(super) format: FormatArgs,
     pub(super) all: bool,
     pub(super) context: Context,
+    /// `None` for a command that has no `--group`.
+    pub(super) grouping: Option<(&'a View, &'a Fleet<'a>)>,
 }
 
 /// Prints the output of nodes and a summary. If tasks are still running, also prints the command
 /// that shows their state later.
-pub(super) fn report(
+pub(super) async fn report(
     id: &TaskId,
     outcomes: &[Outcome],
     own_region: &str,
-    display: Display,
-    Session { client, console, .. }: &mut Session<'_>,
+    display: Display<'_>,
+    session: &mut Session<'_>,
 ) -> Result<Verdict, CommandError> {
+    let client = &*session.client;
     let region = |outcome: &Outcome| client.region(outcome.node.as_str()).unwrap_or(own_region);
     let placed = outcomes.iter().map(|outcome| (region(outcome).to_owned(), outcome));
     let run = TaskRun { id, outcomes: placed.collect() };
     let count = |state| outcomes.iter().filter(|outcome| outcome.state == state).count();
     let running = count(State::Running);
     if display.format.is_document() {
-        console.print(&display.format.write(&run.document(display.context), 2))?;
+        session.console.print(&display.format.write(&run.document(display.context), 2))?;
+    } else if let Some((view, fleet)) = display.grouping.filter(|(view, _)| view.is_grouped) {
+        view.print_table(fleet, session).await?;
     } else {
-        let style = console.style;
+        let style = session.console.style;
         let nodes = run.nodes(display.all, style);
         let between = if nodes.is_empty() { "" } else { "\n" };
-        console.print(&format!(
-            "{nodes}{between}{}{}",
-            run.summary(style),
-            display.context.missing.footer()
-        ))?;
+        let text =
+            format!("{nodes}{between}{}{}", run.summary(style), display.context.missing.footer());
+        match display.grouping {
+            Some((view, fleet)) => view.print_blocks(&text, fleet, session).await?,
+            None => session.console.print(&text)?,
+        }
     }
+    if let Some((_, fleet)) = display.grouping {
+        mention_failures(fleet, session);
+    }
+    let console = &mut *session.console;
     if running > 0 {
         console.say(&format!(
             "The task is still running on {running} nodes. To show its state later:"

@@ -21,6 +21,7 @@ use super::super::{
 use super::TaskSourceArgs;
 use super::follow::{Bar, Display, report};
 use crate::cli::session::Session;
+use crate::cli::view::{Fleet, Replies, View};
 use crate::client::Client;
 use crate::config::Config;
 use crate::console::Console;
@@ -28,6 +29,7 @@ use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::job::{Acting, Inputs as JobInputs, Job, Work};
 use crate::limit::Limit;
+use crate::render::task_values;
 use crate::tasks::{self, AGENT, Inputs, Noop, Outcome, Run, Task, TaskId, TaskName};
 
 /// Options of `antiphon tasks run`.
@@ -87,6 +89,7 @@ struct Plan {
     limit: Option<Limit>,
     /// The client's own region, if it is configured.
     region: Option<String>,
+    view: View,
 }
 
 /// The steps of a task run within its job.
@@ -171,6 +174,7 @@ impl RunArgs {
     ) -> Result<Plan, CommandError> {
         self.connect.check_region()?;
         self.filter.check_for_action()?;
+        let view = View::of_task(&environment.options, self.format)?;
         let mut source = self.source.look_up(config, environment).await?;
         if let Some(timeout) = self.timeout {
             source = source.with_patience(timeout);
@@ -186,7 +190,7 @@ impl RunArgs {
         compared.retain(|name, value| !value.is_null() && !inputs.secret.contains(name));
         inputs.notes.iter().for_each(|note| console.warn(note));
         let region = self.connect.configured_region(config, environment)?;
-        Ok(Plan { task, inputs, compared, limit: self.batch.limit()?, region })
+        Ok(Plan { task, inputs, compared, limit: self.batch.limit()?, region, view })
     }
 
     async fn on_nodes(&self, plan: &Plan, session: &mut Session<'_>) -> Result<Exit, CommandError> {
@@ -224,7 +228,10 @@ impl RunArgs {
             acting: Acting::Task(run.id.request_id().clone()),
             is_harmless: false,
         };
-        sequence.run(&TaskSteps { args: self, plan, run: &run, wanted: &wanted }, session).await
+        let steps = TaskSteps { args: self, plan, run: &run, wanted: &wanted };
+        let exit = sequence.run(&steps, session).await;
+        session.end();
+        exit
     }
 
     async fn run_and_report(
@@ -250,13 +257,16 @@ impl RunArgs {
             .explain_silence(unheard, self.discovery.purpose(session.client, wanted), session)
             .await;
         mask(&mut outcomes, run.inputs);
-        outcomes.extend(absent.drain(..).map(Outcome::absent));
+        outcomes.extend(absent.iter().cloned().map(Outcome::absent));
+        let values = outcomes.iter().map(|outcome| (outcome, task_values(outcome)));
+        let fleet = Fleet { replies: Replies::Task(values.collect()), found, absent };
         let display = Display {
             format: self.format,
             all: self.verbose,
             context: found.context(session.client),
+            grouping: Some((&plan.view, &fleet)),
         };
-        report(&run.id, &outcomes, &region, display, session)
+        report(&run.id, &outcomes, &region, display, session).await
     }
 
     /// Runs or starts the task on all nodes. All nodes download the files first, so that a server

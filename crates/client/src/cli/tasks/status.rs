@@ -117,8 +117,9 @@ impl StatusArgs {
             format: self.format,
             all: self.verbose,
             context: found.context(session.client),
+            grouping: None,
         };
-        let verdict = report(&self.id, &outcomes, &region, display, session)?;
+        let verdict = report(&self.id, &outcomes, &region, display, session).await?;
         Ok(found.end(verdict, session.console))
     }
 }

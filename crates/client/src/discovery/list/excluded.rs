@@ -1,4 +1,5 @@
-//! Lists of nodes to leave out. A result counts with all nodes that it asked, whatever they answered.
+//! Lists of nodes to leave out. A result counts with all nodes that it asked, whatever they answered. One of
+//! `--show-if` counts only with the selected nodes.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -24,6 +25,8 @@ pub(crate) struct Excluded {
     pub(crate) troubles: Vec<String>,
     /// The entries that are not those of a result.
     pub(crate) own: OwnEntries,
+    /// The agents and actions of the results that have only the replies which `--show-if` has selected.
+    pub(crate) selections: Vec<(String, String)>,
 }
 
 /// The names in the JSON of `req` or, with the aliases, of `tasks run`.
@@ -31,7 +34,9 @@ pub(crate) struct Excluded {
 struct ResultNames {
     /// A key that other lists of nodes do not have.
     #[serde(rename = "agent", alias = "task_id")]
-    _mark: IgnoredAny,
+    agent: String,
+    action: Option<String>,
+    show_if: Option<IgnoredAny>,
     #[serde(alias = "nodes")]
     replies: Vec<ReplyName>,
     request_stats: Option<Statistics>,
@@ -57,7 +62,7 @@ impl Excluded {
         format: ListFormat,
         origin: &Path,
     ) -> Result<Self, ListError> {
-        let Names { mut found, left_out, failed, silent, has_other_cells, .. } =
+        let Names { mut found, left_out, failed, silent, selections, has_other_cells, .. } =
             Names::parse(&text, format, Purpose::Spare, origin)?;
         let text = has_other_cells.then_some(ListText { text, format });
         // A reply may have any sender, but discovery finds only valid names.
@@ -70,7 +75,13 @@ impl Excluded {
         let is_result = found.is_empty() && text.is_none() && nodes.len() + silent.len() > 0;
         let list = OwnList { path: origin.to_owned(), entries: found, text };
         let own = OwnEntries(Vec::from_iter((!is_result).then_some(list)));
-        Ok(Self { nodes, silent: silent.into_iter().collect(), troubles: left_out, own })
+        Ok(Self {
+            nodes,
+            silent: silent.into_iter().collect(),
+            troubles: left_out,
+            own,
+            selections,
+        })
     }
 
     /// Reads a result in JSON without keeping the nodes' answers, which are many times as large as
@@ -82,8 +93,12 @@ impl Excluded {
         if result.error.is_some() || result.replies.len() > NAMES_MAX {
             return None;
         }
-        let silent = result.request_stats.and_then(|stats| stats.no_responses).unwrap_or_default();
-        let mut excluded = Self { silent, ..Self::default() };
+        let mut excluded = Self::default();
+        if result.show_if.is_some() {
+            excluded.selections.push((result.agent, result.action.unwrap_or_default()));
+        } else if let Some(stats) = result.request_stats {
+            excluded.silent = stats.no_responses.unwrap_or_default();
+        }
         for ReplyName { sender, state } in result.replies {
             match state.as_deref() {
                 Some(SILENT) => excluded.silent.push(sender),

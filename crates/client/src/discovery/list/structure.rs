@@ -166,7 +166,13 @@ fn add_object(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
         // A person's list may have a `task_id` too, but no states.
         names.has_other_cells |=
             key == "nodes" && replies.iter().any(|it| it.get("state").is_none());
-        let stats = fields.get("request_stats");
+        let is_selection = fields.contains_key("show_if");
+        if is_selection {
+            let text =
+                |key: &str| fields.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
+            names.selections.push((text("agent"), text("action")));
+        }
+        let stats = fields.get("request_stats").filter(|_| !is_selection);
         let silent = stats.and_then(|stats| stats.get("no_responses")?.as_array());
         names.silent.extend(silent.into_iter().flatten().filter_map(Value::as_str).map(Into::into));
         let add_one = |reply: &Value| match reply {

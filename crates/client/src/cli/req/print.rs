@@ -1,0 +1,152 @@
+//! Prints the replies of `antiphon req`.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use antiphon_output::human;
+use antiphon_wire::Identity;
+
+use super::ReqArgs;
+use crate::cli::discovery::Found;
+use crate::cli::names::plain_names;
+use crate::cli::session::Session;
+use crate::cli::view::{Fleet, Replies, View, mention_failures, verdict};
+use crate::cli::{CommandError, Verdict, region};
+use crate::console::Console;
+use crate::ddl::Action;
+use crate::missed::UNKNOWN_REGION;
+use crate::regions::Place;
+use crate::render::{self, Additions, Show};
+use crate::results::Results;
+use crate::rpc::Gathered;
+use crate::show_if::{self, Match};
+use crate::text::some_nodes;
+
+/// The maximum number of nodes to name in a warning.
+const NAMED: usize = 100;
+
+/// The result of a request, and the way in which it is shown.
+pub(super) struct Report<'a> {
+    pub(super) action: &'a Action,
+    pub(super) view: &'a View,
+    pub(super) gathered: &'a Gathered,
+    pub(super) found: &'a Found,
+    /// The listed nodes that were not asked, because they have not answered a ping.
+    pub(super) absent: &'a [Identity],
+}
+
+impl ReqArgs {
+    /// Prints the replies. Returns the verdict on all nodes, whichever of them are shown.
+    pub(super) async fn print(
+        &self,
+        Report { action, view, gathered, found, absent }: Report<'_>,
+        session: &mut Session<'_>,
+    ) -> Result<Verdict, CommandError> {
+        let fleet = Fleet { replies: Replies::Action(gathered), found, absent };
+        mention_failures(&fleet, session);
+        let mut verdict = verdict(gathered, session.console);
+        let shown = self.select(view, gathered, &mut verdict, session.console);
+        let results = &shown.results;
+        let style = session.console.style;
+        if view.is_grouped {
+            view.print_table(&fleet, session).await?;
+            let footer = if self.verbose { render::verbose_footer } else { render::finished_line };
+            session.console.print(&footer(&results.stats, style))?;
+        } else if self.senders {
+            verdict = self.print_senders(results, action, verdict, session.console)?;
+        } else if self.format.is_document() {
+            let configured = session.client.own_region.clone();
+            // Only replies from the client's own region are worth a question to the gateways.
+            let own_region = if shown.places.contains(&Place::Own) {
+                region::name(configured.as_deref(), session.client).await
+            } else {
+                String::new()
+            };
+            let regions = shown.places.iter().map(|place| place.region(&own_region));
+            let additions = Additions {
+                regions: regions.map(|region| region.unwrap_or(UNKNOWN_REGION)).collect(),
+                show_if: view.conditions.iter().map(|condition| condition.typed.as_str()).collect(),
+                context: found.context(session.client),
+            };
+            let document = render::results_document(results, action, additions);
+            session.console.print(&self.format.write(&document, 3))?;
+        } else {
+            let is_selected = !view.conditions.is_empty() && self.display.is_none();
+            let show = if is_selected { Show::All } else { self.show() };
+            let mut text = render::replies(results, action, show, self.verbose, style);
+            text.push_str(&render::summaries(results, action, style));
+            text.push('\n');
+            let footer = if self.verbose { render::verbose_footer } else { render::footer };
+            text.push_str(&footer(&results.stats, style));
+            text.push_str(&found.reach.shortfall.missing().footer());
+            view.print_blocks(&text, &fleet, session).await?;
+        }
+        Ok(verdict)
+    }
+
+    /// Returns the replies that `--show-if` selects, with the statistics of all. Warns of the nodes for which
+    /// it is unknown whether they would match.
+    fn select<'a>(
+        &self,
+        view: &View,
+        gathered: &'a Gathered,
+        verdict: &mut Verdict,
+        console: &mut Console,
+    ) -> Cow<'a, Gathered> {
+        if view.conditions.is_empty() {
+            return Cow::Borrowed(gathered);
+        }
+        let mut not_numbers = BTreeMap::<_, BTreeSet<_>>::new();
+        let selected = gathered.select(|reply| {
+            if !reply.status.is_ok() {
+                console.warn(&format!("{} failed: {}", reply.sender, reply.reason()));
+                return false;
+            }
+            let result = show_if::test(&view.conditions, &reply.data);
+            if let Match::NotANumber(output) = result {
+                not_numbers.entry(output).or_default().insert(reply.sender.as_str());
+            }
+            result == Match::Yes
+        });
+        for (output, nodes) in not_numbers {
+            let count = human::count(nodes.len() as u64, "node");
+            console.warn(&format!(
+                "--show-if cannot compare {output} on {count}, because it is not a number there: {}",
+                some_nodes(nodes, NAMED)
+            ));
+            // Otherwise a script would take an empty selection for the answer that no node matches.
+            *verdict = Verdict::Partial;
+        }
+        let stats = &gathered.results.stats;
+        if self.is_terse() && !stats.no_responses.is_empty() {
+            let silent = some_nodes(stats.no_responses.iter().map(String::as_str), NAMED);
+            console.warn(&format!("no reply from {silent}"));
+        }
+        if !self.is_terse() || console.progress {
+            let count = selected.results.replies.len();
+            console.say(&format!("--show-if selects {count} of {} successful replies", stats.ok));
+        }
+        Cow::Owned(selected)
+    }
+
+    fn print_senders(
+        &self,
+        results: &Results,
+        action: &Action,
+        verdict: Verdict,
+        console: &mut Console,
+    ) -> Result<Verdict, CommandError> {
+        let show = if self.display.is_some() { self.show() } else { Show::All };
+        let (names, verdict) =
+            plain_names(render::senders(results, action, show).lines(), verdict, console);
+        console.print(&names)?;
+        let failed = render::senders(results, action, Show::Failed);
+        if self.display.is_none() && !failed.is_empty() {
+            console.warn(&format!(
+                "the list includes nodes on which the action failed: {}; to list only the others, use --display ok",
+                some_nodes(failed.lines(), NAMED)
+            ));
+        }
+        Ok(verdict)
+    }
+}

@@ -1,0 +1,193 @@
+//! The way in which `req`, `facts` and `tasks run` show replies: `--group`, `--group-by` and `--show-if`.
+
+mod census;
+
+use std::collections::BTreeSet;
+use std::io::Write as _;
+
+use antiphon_output::human;
+
+pub(super) use self::census::{Fleet, Replies};
+use super::session::Session;
+use super::{CommandError, FormatArgs, Verdict, region};
+use crate::console::Console;
+use crate::ddl::Action;
+use crate::environment::Terminal;
+use crate::grouping::Columns;
+use crate::options::Options;
+use crate::outputs::Output;
+use crate::render::{Form, Space, groups_text};
+use crate::rpc::Gathered;
+use crate::show_if::Condition;
+use crate::text::some_nodes;
+
+/// The lines of a terminal around a table: the command, the discovery, the progress bar, the statistics,
+/// the line about failures, and the next prompt.
+const SURROUNDING_LINES: usize = 6;
+/// The lines that are kept free for the closing lines about missed nodes, and again for those about a job.
+const CLOSING_LINES: usize = 4;
+/// The number of lines that a table gets even at a small terminal.
+const TABLE_LINES_MIN: usize = 8;
+/// The number of nodes that the last line about failures names.
+const FAILED_NAMED: usize = 2;
+/// The number of names in the warning about nodes that share a name.
+const NAMESAKES_NAMED: usize = 20;
+
+/// The options for showing replies, checked against the action.
+pub(super) struct View {
+    /// True if a table replaces the block for each node.
+    pub(super) is_grouped: bool,
+    columns: Columns,
+    pub(super) conditions: Vec<Condition>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stream {
+    Out,
+    Err,
+}
+
+impl View {
+    /// Returns the view for the replies to an action.
+    pub(super) fn of_action(
+        options: &Options,
+        format: FormatArgs,
+        agent: &str,
+        action: &Action,
+    ) -> Result<Self, CommandError> {
+        let output = |name: &str| Output::of(action, name).map_err(|error| error.to_string());
+        let conditions = options.show_if.iter().map(|typed| Condition::parse(typed, action));
+        let conditions = conditions.collect::<Result<_, _>>().map_err(|error| {
+            CommandError::Option { option: "--show-if", problem: error.to_string() }
+        })?;
+        Ok(Self {
+            conditions,
+            ..Self::new(options, format, Columns::of_action(agent, action), output)?
+        })
+    }
+
+    /// Returns the view for the values of a fact. `--group-by` names parts of a structured fact.
+    pub(super) fn of_fact(
+        options: &Options,
+        format: FormatArgs,
+        fact: &str,
+    ) -> Result<Self, CommandError> {
+        const VALUE: &str = "value";
+        let output = |name: &str| {
+            let is_rest = |rest: &&str| rest.is_empty() || rest.starts_with('.');
+            let rest =
+                [fact, VALUE].iter().find_map(|start| name.strip_prefix(start).filter(is_rest));
+            let path =
+                rest.map_or_else(|| format!("{VALUE}.{name}"), |rest| format!("{VALUE}{rest}"));
+            Ok(Output::at(&path).named(name))
+        };
+        Self::new(options, format, Columns::Chosen(vec![Output::at(VALUE).named(fact)]), output)
+    }
+
+    /// Returns the view for the results of a task, which declares no outputs.
+    pub(super) fn of_task(options: &Options, format: FormatArgs) -> Result<Self, CommandError> {
+        Self::new(options, format, Columns::Identical, |name| Ok(Output::at(name)))
+    }
+
+    fn new(
+        options: &Options,
+        format: FormatArgs,
+        default: Columns,
+        output: impl Fn(&str) -> Result<Output, String>,
+    ) -> Result<Self, CommandError> {
+        let option = if options.group_by.is_empty() { "--group" } else { "--group-by" };
+        let refuse = |problem| CommandError::Option { option, problem };
+        let is_grouped = options.group || !options.group_by.is_empty();
+        if is_grouped && format.is_document() {
+            return Err(refuse(
+                "prints a table, and cannot be combined with JSON or YAML".to_owned(),
+            ));
+        }
+        let chosen: Result<Vec<_>, _> = options.group_by.iter().map(|name| output(name)).collect();
+        let chosen = chosen.map_err(refuse)?;
+        let columns = if chosen.is_empty() { default } else { Columns::Chosen(chosen) };
+        Ok(Self { is_grouped, columns, conditions: Vec::new() })
+    }
+
+    /// Prints the table on standard output.
+    pub(super) async fn print_table(
+        &self,
+        fleet: &Fleet<'_>,
+        session: &mut Session<'_>,
+    ) -> Result<(), CommandError> {
+        let table = self.table(fleet, Stream::Out, session).await;
+        Ok(session.console.print(&table)?)
+    }
+
+    /// Prints the text with a block for each node. If that fills more than a screen, the table follows on
+    /// standard error.
+    pub(super) async fn print_blocks(
+        &self,
+        text: &str,
+        fleet: &Fleet<'_>,
+        session: &mut Session<'_>,
+    ) -> Result<(), CommandError> {
+        session.console.print(text)?;
+        let terminal = session.client.terminal.filter(|_| session.console.progress);
+        if terminal.is_some_and(|terminal| has_scrolled(text, terminal))
+            && fleet.has_several_nodes()
+        {
+            let table = self.table(fleet, Stream::Err, session).await;
+            // As with any message, a closed standard error is no reason to fail.
+            write!(session.console.err, "\n{table}").ok();
+        }
+        Ok(())
+    }
+
+    async fn table(&self, fleet: &Fleet<'_>, stream: Stream, session: &mut Session<'_>) -> String {
+        let own_region = region::of_gateways(session.client).await;
+        let Session { client, console, .. } = session;
+        let has_regions = own_region.is_some() || fleet.has_other_regions(client);
+        let own_region = own_region.or_else(|| client.own_region.clone());
+        let own_region = own_region.as_deref().unwrap_or(region::LOCAL);
+        let groups = fleet.census(&self.conditions, own_region, client).group(&self.columns);
+        let shortfall = &fleet.found.reach.shortfall;
+        let closings = usize::from(shortfall.lacks_nodes()) + usize::from(client.job.is_named());
+        let taken = SURROUNDING_LINES + closings * CLOSING_LINES;
+        let space = client.terminal.map(|Terminal { columns, lines }| Space {
+            columns,
+            lines: lines.saturating_sub(taken).max(TABLE_LINES_MIN),
+        });
+        let names_failures = self.conditions.is_empty() || stream == Stream::Err;
+        groups_text(&groups, Form { space, has_regions, names_failures, style: console.style })
+    }
+}
+
+/// Returns the verdict on the replies. Warns of silent nodes that the statistics lack, because a node of the
+/// same name has replied.
+pub(super) fn verdict(gathered: &Gathered, console: &mut Console) -> Verdict {
+    let stats = &gathered.results.stats;
+    let silent = gathered.silent_namesakes.iter().map(|(name, _)| name.as_str());
+    let silent: BTreeSet<_> = silent.filter(|name| !stats.no_responses.contains(*name)).collect();
+    if silent.is_empty() {
+        return Verdict::of(stats);
+    }
+    let names = some_nodes(silent, NAMESAKES_NAMED);
+    console.warn(&format!(
+        "several regions have a node with this name, and not all have replied: {names}"
+    ));
+    Verdict::Partial
+}
+
+/// Lets a command at a terminal end with a line about its failed nodes, because their messages are printed
+/// first and may have scrolled away. The closing lines of a named job count them already.
+pub(super) fn mention_failures(fleet: &Fleet<'_>, session: &mut Session<'_>) {
+    let failed = fleet.failed();
+    if !failed.is_empty() && session.console.progress && !session.client.job.is_named() {
+        let count = human::count(failed.len() as u64, "node");
+        let names = some_nodes(failed, FAILED_NAMED);
+        session.last_line = Some(format!("warning: {count} failed: {names}"));
+    }
+}
+
+/// Returns true if the beginning of a text is no longer on the screen, below which the prompt follows.
+fn has_scrolled(text: &str, terminal: Terminal) -> bool {
+    let lines = text.lines().take(terminal.lines);
+    let heights = lines.map(|line| line.chars().count().div_ceil(terminal.columns).max(1));
+    heights.sum::<usize>() >= terminal.lines
+}

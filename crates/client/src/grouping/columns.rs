@@ -1,0 +1,176 @@
+//! Chooses the outputs by which replies are grouped.
+//!
+//! Whole replies seldom agree, because they contain times. So the columns are the outputs that a DDL
+//! counts in its summaries. For the built-in DDLs, `columns.json` lists outputs that people look for too.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::hash::Hash;
+
+use super::Data;
+use crate::ddl::Action;
+use crate::outputs::{Output, text};
+
+/// The outputs that are shown unless they are empty, by agent and action. An empty list means that the
+/// replies contain nothing to compare.
+const LISTED: &str = include_str!("columns.json");
+
+/// The maximum number of keys that get a column each. Nodes choose their keys, so there may be any number.
+const KEYS_MAX: usize = 16;
+
+/// The length up to which a value is shown although all nodes have it, beside others that differ.
+const COMMON_VALUE_BYTES_MAX: usize = 20;
+
+/// The rule that decides which replies share a row.
+#[derive(Clone, Debug)]
+pub(crate) enum Columns {
+    /// Exactly these outputs.
+    Chosen(Vec<Output>),
+    /// The listed outputs that are not empty, and the counted ones that tell further replies apart.
+    Described { listed: Vec<Output>, counted: Vec<Output> },
+    /// Only identical replies share a row.
+    Identical,
+}
+
+/// The rows into which replies are divided.
+pub(super) struct Division<'a> {
+    pub(super) columns: Vec<String>,
+    /// The value of each column, for each row.
+    pub(super) values: Vec<Vec<Cow<'a, str>>>,
+    pub(super) row_of_reply: Vec<usize>,
+}
+
+/// The number of the row of each reply. Rows are numbered in the order of their first replies.
+struct Rows {
+    of_reply: Vec<usize>,
+    count: usize,
+}
+
+impl Columns {
+    /// Returns the columns for an action, if the user has chosen none.
+    pub(crate) fn of_action(agent: &str, action: &Action) -> Self {
+        let mut all: BTreeMap<String, Vec<String>> =
+            serde_json::from_str(LISTED).expect("the built-in list is valid");
+        let listed = all.remove(&format!("{agent} {}", action.name));
+        let summaries = action.aggregate.iter().filter(|aggregate| {
+            matches!(aggregate.function.as_str(), "summary" | "boolean_summary")
+        });
+        let output = |name: &str| Output::of(action, name).unwrap_or_else(|_| Output::at(name));
+        let counted: Vec<_> =
+            summaries.filter_map(|summary| summary.args.first()?.as_str()).map(output).collect();
+        if listed.is_none() && counted.is_empty() {
+            return Self::Identical;
+        }
+        let listed = listed.iter().flatten().map(|name| output(name)).collect();
+        Self::Described { listed, counted }
+    }
+
+    pub(super) fn divide<'a>(&'a self, replies: &[&'a Data]) -> Division<'a> {
+        let mut rows =
+            Rows { of_reply: vec![0; replies.len()], count: usize::from(!replies.is_empty()) };
+        let values = |output: &'a Output| replies.iter().map(move |data| text(output.value(data)));
+        let has_value = |output: &&'a Output| values(output).any(|value| !value.is_empty());
+        let mut kept: Vec<&Output> = Vec::new();
+        match self {
+            Self::Chosen(outputs) => {
+                for output in outputs {
+                    rows.split(values(output));
+                    kept.push(output);
+                }
+            }
+            Self::Described { listed, counted } => {
+                for output in listed.iter().filter(has_value) {
+                    rows.split(values(output));
+                    kept.push(output);
+                }
+                for output in counted.iter().filter(has_value) {
+                    if rows.split(values(output)) || kept.is_empty() {
+                        kept.push(output);
+                    }
+                }
+                if kept.is_empty() {
+                    kept.extend(listed.iter().chain(counted).next());
+                }
+            }
+            Self::Identical => {
+                rows.split(replies.iter());
+                return by_keys(rows, replies);
+            }
+        }
+        let row = |data: &'a Data| kept.iter().map(|output| text(output.value(data))).collect();
+        Division {
+            columns: kept.iter().map(|output| output.name.clone()).collect(),
+            values: rows.firsts(replies).into_iter().map(row).collect(),
+            row_of_reply: rows.of_reply,
+        }
+    }
+}
+
+/// Describes rows of identical replies, with a column for each key.
+fn by_keys<'a>(rows: Rows, replies: &[&'a Data]) -> Division<'a> {
+    let firsts = rows.firsts(replies);
+    let mut keys = BTreeSet::new();
+    for key in firsts.iter().flat_map(|data| data.keys()) {
+        keys.insert(key.as_str());
+        if keys.len() > KEYS_MAX {
+            let whole = |data: &&Data| vec![serde_json::to_string(data).unwrap_or_default().into()];
+            let values = firsts.iter().map(whole).collect();
+            return Division { columns: vec!["reply".into()], values, row_of_reply: rows.of_reply };
+        }
+    }
+    let value = |data: &'a Data, key: &str| data.get(key).map(text).unwrap_or_default();
+    keys.retain(|key| {
+        let Some((first, others)) = firsts.split_first() else { return false };
+        let common = value(first, key);
+        let is_worth_repeating = others.is_empty() || common.len() <= COMMON_VALUE_BYTES_MAX;
+        others.iter().any(|data| data.get(*key) != first.get(*key))
+            || (!common.is_empty() && is_worth_repeating)
+    });
+    Division {
+        values: firsts
+            .iter()
+            .map(|data| keys.iter().map(|key| value(data, key)).collect())
+            .collect(),
+        columns: keys.into_iter().map(str::to_owned).collect(),
+        row_of_reply: rows.of_reply,
+    }
+}
+
+impl Rows {
+    /// Divides the rows by one more value of each reply. Returns true if there are more rows than before.
+    fn split<T: Eq + Hash>(&mut self, values: impl Iterator<Item = T>) -> bool {
+        let mut numbers = HashMap::new();
+        for (row, value) in self.of_reply.iter_mut().zip(values) {
+            let next = numbers.len();
+            *row = *numbers.entry((*row, value)).or_insert(next);
+        }
+        numbers.len() > std::mem::replace(&mut self.count, numbers.len())
+    }
+
+    /// Returns the first reply of each row.
+    fn firsts<'a>(&self, replies: &[&'a Data]) -> Vec<&'a Data> {
+        let mut firsts = Vec::with_capacity(self.count);
+        for (row, data) in self.of_reply.iter().zip(replies) {
+            if *row == firsts.len() {
+                firsts.push(*data);
+            }
+        }
+        firsts
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn listed_outputs_are_declared_in_the_built_in_ddls() {
+        let all: BTreeMap<String, Vec<String>> = serde_json::from_str(LISTED).unwrap();
+        for (name, outputs) in all {
+            let (agent, action) = name.split_once(' ').unwrap();
+            let ddl = crate::ddl::find(agent, &[]).unwrap();
+            let declared = &ddl.action(action).unwrap().output;
+            assert!(outputs.iter().all(|output| declared.contains_key(output)), "{name}");
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Finds the value of an output in a reply, for `--group-by` and `--show-if`.
+
+use std::borrow::Cow;
+
+use serde_json::{Map, Value};
+
+use crate::ddl::Action;
+
+/// An output of an action, or a value that is nested in it, such as `summary.resources.failed`.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Output {
+    /// The name for people.
+    pub(crate) name: String,
+    path: String,
+    /// The value if a reply lacks the output.
+    default: Option<Value>,
+}
+
+/// A name that the DDL of an action does not declare.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the action {action} has no output {name:?}; its outputs are {known}")]
+pub(crate) struct UnknownOutput {
+    action: String,
+    name: String,
+    known: String,
+}
+
+impl Output {
+    /// Returns the output at this path, whatever a DDL declares.
+    pub(crate) fn at(path: &str) -> Self {
+        Self { name: path.to_owned(), path: path.to_owned(), default: None }
+    }
+
+    /// Returns this output under another name.
+    pub(crate) fn named(self, name: &str) -> Self {
+        Self { name: name.to_owned(), ..self }
+    }
+
+    /// Returns the output of an action that a user has named. Its case does not matter, because headings
+    /// are printed in capitals. If the DDL declares no outputs, every name is accepted.
+    pub(crate) fn of(action: &Action, typed: &str) -> Result<Self, UnknownOutput> {
+        if action.output.is_empty() {
+            return Ok(Self::at(typed));
+        }
+        let find = |is_same: fn(&str, &str) -> bool| {
+            action.output.iter().rev().find_map(|(name, declared)| {
+                let (head, rest) = typed.split_at_checked(name.len())?;
+                let is_named = is_same(head, name) && (rest.is_empty() || rest.starts_with('.'));
+                let default = declared.default.clone().filter(|_| rest.is_empty());
+                is_named.then(|| Self { default, ..Self::at(&format!("{name}{rest}")) })
+            })
+        };
+        find(str::eq).or_else(|| find(str::eq_ignore_ascii_case)).ok_or_else(|| UnknownOutput {
+            action: action.name.clone(),
+            name: typed.to_owned(),
+            known: action.output.keys().map(String::as_str).collect::<Vec<_>>().join(", "),
+        })
+    }
+
+    /// Returns the value in the data of a reply. An absent value is null.
+    pub(crate) fn value<'a>(&'a self, data: &'a Map<String, Value>) -> &'a Value {
+        in_object(data, &self.path).or(self.default.as_ref()).unwrap_or(&Value::Null)
+    }
+}
+
+/// Follows a path through an object. Keys may contain dots themselves, as in the replies of `get_facts`.
+fn in_object<'a>(object: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
+    object.get(path).or_else(|| {
+        path.rmatch_indices('.').find_map(|(dot, _)| {
+            let (key, rest) = (path.get(..dot)?, path.get(dot + 1..)?);
+            in_value(object.get(key)?, rest)
+        })
+    })
+}
+
+fn in_value<'a>(value: &'a Value, path: &str) -> Option<&'a Value> {
+    if let Some(object) = value.as_object() {
+        return in_object(object, path);
+    }
+    let element = |index: &str| value.as_array()?.get(index.parse::<usize>().ok()?);
+    match path.split_once('.') {
+        Some((index, rest)) => in_value(element(index)?, rest),
+        None => element(path),
+    }
+}
+
+/// Returns a value as text: a string without its quotes, nothing for null, and otherwise JSON.
+pub(crate) fn text(value: &Value) -> Cow<'_, str> {
+    match value {
+        Value::Null => "".into(),
+        Value::Bool(true) => "true".into(),
+        Value::Bool(false) => "false".into(),
+        Value::String(text) => text.into(),
+        Value::Number(_) | Value::Array(_) | Value::Object(_) => value.to_string().into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn dots_reach_nested_values_and_keys_with_dots() {
+        let data = json!({"values": {"os.release": {"major": "12"}}, "logs": [{"level": "err"}]});
+        let value = |path| Output::at(path).value(data.as_object().unwrap()).clone();
+        assert_eq!(value("values.os.release.major"), "12");
+        assert_eq!(value("logs.0.level"), "err");
+        assert_eq!(value("logs.1.level"), Value::Null);
+        assert_eq!(value("values.os"), Value::Null);
+    }
+}

@@ -1,0 +1,45 @@
+//! The results of a request, with the region of each reply.
+
+use std::collections::BTreeSet;
+
+use crate::regions::Place;
+use crate::results::{Results, RpcReply};
+
+/// The results of a request, with what the released type [`Results`] has no fields for.
+#[derive(Clone, Debug)]
+pub(crate) struct Gathered {
+    pub(crate) results: Results,
+    /// The origin of each reply, in the same order.
+    pub(crate) places: Vec<Place>,
+    /// The asked nodes that have not replied, among those whose name a node of another region has too.
+    pub(crate) silent_namesakes: BTreeSet<(String, Place)>,
+}
+
+impl Gathered {
+    /// Begins with results that have no replies yet.
+    pub(crate) fn new(results: Results) -> Self {
+        Self { results, places: Vec::new(), silent_namesakes: BTreeSet::new() }
+    }
+
+    pub(crate) fn replies(&self) -> impl Iterator<Item = (&RpcReply, &Place)> {
+        self.results.replies.iter().zip(&self.places)
+    }
+
+    /// Sorts the replies by the names of their nodes.
+    pub(crate) fn sort(&mut self) {
+        let mut pairs: Vec<_> = self.results.replies.drain(..).zip(self.places.drain(..)).collect();
+        pairs.sort_by(|(a, _), (b, _)| a.sender.cmp(&b.sender));
+        (self.results.replies, self.places) = pairs.into_iter().unzip();
+    }
+
+    /// Returns some of the replies, with the statistics of all.
+    pub(crate) fn select<'a>(&'a self, mut is_selected: impl FnMut(&'a RpcReply) -> bool) -> Self {
+        let selected = self.replies().filter(|(reply, _)| is_selected(reply));
+        let (replies, places) =
+            selected.map(|(reply, place)| (reply.clone(), place.clone())).unzip();
+        let Results { agent, action, stats, .. } = &self.results;
+        let results =
+            Results { agent: agent.clone(), action: action.clone(), replies, stats: stats.clone() };
+        Self { results, places, silent_namesakes: self.silent_namesakes.clone() }
+    }
+}

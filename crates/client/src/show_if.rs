@@ -1,0 +1,271 @@
+//! The conditions of `--show-if`, which select replies by their values. Pure.
+
+use std::cmp::Ordering;
+
+use regex::Regex;
+use serde_json::{Map, Value};
+
+use crate::ddl::Action;
+use crate::filter::{Case, build_regex};
+use crate::outputs::{Output, UnknownOutput, text};
+
+/// One condition, such as `ensure=3.0.9-1`.
+#[derive(Clone, Debug)]
+pub(crate) struct Condition {
+    /// The condition as the user has typed it.
+    pub(crate) typed: String,
+    output: Output,
+    test: Test,
+}
+
+type Accepts = fn(Ordering) -> bool;
+
+#[derive(Clone, Debug)]
+enum Test {
+    Is(Pattern),
+    IsNot(Pattern),
+    /// Holds if the function accepts the order of the value and the number.
+    Compares(Accepts, f64),
+}
+
+#[derive(Clone, Debug)]
+enum Pattern {
+    Text(String),
+    Regex(Regex),
+}
+
+/// The result of testing a reply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Match<'a> {
+    Yes,
+    No,
+    /// This output is compared with a number but is not one, and all other conditions hold.
+    NotANumber(&'a str),
+}
+
+/// The reason why a condition is invalid.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ConditionError {
+    #[error("{0:?} is not a condition; write OUTPUT=VALUE, or use one of == != =~ < <= > >=")]
+    Malformed(String),
+    #[error(
+        "{0:?} is not a number, and < and > compare only numbers; to select versions, use = or != with a value or a /regex/"
+    )]
+    NotANumber(String),
+    #[error("{0:?} is not a regular expression: {1}")]
+    Regex(String, String),
+    #[error(transparent)]
+    Output(#[from] UnknownOutput),
+}
+
+impl Condition {
+    /// Parses a condition on an output of `action`. The first operator counts, because values such as lock
+    /// messages may contain further ones.
+    pub(crate) fn parse(typed: &str, action: &Action) -> Result<Self, ConditionError> {
+        let malformed = || ConditionError::Malformed(typed.to_owned());
+        let start = typed.find(['=', '!', '<', '>']).ok_or_else(malformed)?;
+        let (name, rest) = typed.split_at(start);
+        if name.trim().is_empty() {
+            return Err(malformed());
+        }
+        let test = Test::parse(rest).ok_or_else(malformed)??;
+        Ok(Self { typed: typed.to_owned(), output: Output::of(action, name.trim())?, test })
+    }
+}
+
+/// Tests the data of a successful reply. All conditions must hold.
+pub(crate) fn test<'a>(conditions: &'a [Condition], data: &Map<String, Value>) -> Match<'a> {
+    let mut result = Match::Yes;
+    for Condition { output, test, .. } in conditions {
+        match test.holds(output.value(data)) {
+            Some(true) => {}
+            Some(false) => return Match::No,
+            None => result = Match::NotANumber(&output.name),
+        }
+    }
+    result
+}
+
+impl Test {
+    /// Parses an operator and its value. Returns `None` if the text does not begin with an operator.
+    fn parse(text: &str) -> Option<Result<Self, ConditionError>> {
+        let after = |operator| text.strip_prefix(operator).map(str::trim);
+        // `-F` also knows these two spellings. Before other text, they are `=` and part of the value.
+        let before_number = |operator| after(operator).filter(|value| number(value).is_some());
+        let comparisons: [(Option<&str>, Accepts); 4] = [
+            (after("<=").or(before_number("=<")), Ordering::is_le),
+            (after(">=").or(before_number("=>")), Ordering::is_ge),
+            (after("<"), Ordering::is_lt),
+            (after(">"), Ordering::is_gt),
+        ];
+        if let Some((value, accepts)) =
+            comparisons.into_iter().find_map(|(value, accepts)| Some((value?, accepts)))
+        {
+            let bound = number(value).ok_or_else(|| ConditionError::NotANumber(value.to_owned()));
+            return Some(bound.map(|bound| Self::Compares(accepts, bound)));
+        }
+        Some(if let Some(value) = after("==") {
+            Ok(Self::Is(Pattern::Text(value.to_owned())))
+        } else if let Some(value) = after("=~") {
+            Pattern::regex(within_slashes(value).unwrap_or(value)).map(Self::Is)
+        } else if let Some(value) = after("!=") {
+            Pattern::parse(value).map(Self::IsNot)
+        } else {
+            Pattern::parse(after("=")?).map(Self::Is)
+        })
+    }
+
+    /// Returns `None` if the value cannot be compared.
+    fn holds(&self, value: &Value) -> Option<bool> {
+        match self {
+            Self::Is(pattern) => Some(pattern.matches(value)),
+            Self::IsNot(pattern) => Some(!pattern.matches(value)),
+            Self::Compares(accepts, bound) => {
+                let value = value.as_f64().or_else(|| number(value.as_str()?.trim()))?;
+                value.partial_cmp(bound).map(accepts)
+            }
+        }
+    }
+}
+
+impl Pattern {
+    fn parse(value: &str) -> Result<Self, ConditionError> {
+        within_slashes(value).map_or_else(|| Ok(Self::Text(value.to_owned())), Self::regex)
+    }
+
+    fn regex(body: &str) -> Result<Self, ConditionError> {
+        build_regex(body, Case::Significant)
+            .map(Self::Regex)
+            .map_err(|detail| ConditionError::Regex(body.to_owned(), detail))
+    }
+
+    /// Returns true if a value matches or, in a list, one of its elements does.
+    fn matches(&self, value: &Value) -> bool {
+        match value {
+            Value::Array(values) if !values.is_empty() => values.iter().any(|it| self.matches(it)),
+            Value::Array(_) => self.matches_text(""),
+            Value::Object(fields) if fields.is_empty() => self.matches_text(""),
+            // Ruby writes 2 as 2.0 if it is the result of a division.
+            Value::Number(found) if found.is_f64() && self.number().is_some() => {
+                found.as_f64() == self.number()
+            }
+            Value::Null
+            | Value::Bool(_)
+            | Value::Number(_)
+            | Value::String(_)
+            | Value::Object(_) => {
+                // The output of a command ends with a line feed, which a user does not type.
+                self.matches_text(text(value).trim())
+            }
+        }
+    }
+
+    fn matches_text(&self, found: &str) -> bool {
+        match self {
+            Self::Text(wanted) => found == wanted,
+            Self::Regex(regex) => regex.is_match(found),
+        }
+    }
+
+    fn number(&self) -> Option<f64> {
+        match self {
+            Self::Text(text) => number(text),
+            Self::Regex(_) => None,
+        }
+    }
+}
+
+fn within_slashes(text: &str) -> Option<&str> {
+    text.strip_prefix('/')?.strip_suffix('/')
+}
+
+fn number(text: &str) -> Option<f64> {
+    text.parse().ok().filter(|number: &f64| number.is_finite())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn action() -> Action {
+        serde_json::from_value(json!({"action": "status", "output": {"v": {}, "w": {}}})).unwrap()
+    }
+
+    /// Tests a reply in which `v` has this value. Returns `None` if it is not a number.
+    fn holds(condition: &str, value: &Value) -> Option<bool> {
+        let conditions = [Condition::parse(condition, &action()).unwrap()];
+        match test(&conditions, json!({"v": value}).as_object().unwrap()) {
+            Match::Yes => Some(true),
+            Match::No => Some(false),
+            Match::NotANumber(_) => None,
+        }
+    }
+
+    #[test]
+    fn equality_and_its_exact_opposite() {
+        for (wanted, value, expected) in [
+            ("by choria=alice", json!("by choria=alice"), true),
+            ("freeze", json!("Freeze"), false),
+            ("freeze", json!("freeze-2"), false),
+            ("ok", json!("ok\n"), true),
+            ("<none>", json!("<none>"), true),
+            ("", json!(""), true),
+            ("", json!(null), true),
+            ("", json!([]), true),
+            ("", json!(false), false),
+            ("", json!(0), false),
+            ("false", json!(false), true),
+            ("no", json!(false), false),
+            ("0", json!(0), true),
+            ("0", json!(null), false),
+            ("2", json!(2.0), true),
+            ("1.1", json!("1.10"), false),
+            ("b", json!(["a", "b"]), true),
+            ("/^3\\.0\\./", json!("3.0.9-1"), true),
+            ("/true/", json!(false), false),
+            ("/x/", json!(null), false),
+            ("/", json!("/"), true),
+        ] {
+            assert_eq!(holds(&format!("v={wanted}"), &value), Some(expected), "{wanted} {value}");
+            assert_eq!(holds(&format!("v!={wanted}"), &value), Some(!expected), "{wanted} {value}");
+        }
+        assert_eq!(holds("w=", &json!(1)), Some(true), "an absent output");
+        assert_eq!(holds("v==/usr/", &json!("/usr/bin")), Some(false));
+        assert_eq!(holds("V =~ INC-", &json!("see INC-4711")), Some(true));
+    }
+
+    #[test]
+    fn only_numbers_are_compared() {
+        assert_eq!(holds("v<15", &json!("9")), Some(true));
+        assert_eq!(holds("v>=9", &json!(9)), Some(true));
+        assert_eq!(holds("v=>10", &json!(9.5)), Some(false));
+        for value in [json!("3.0.9"), json!(null), json!(true), json!("nan"), json!([1])] {
+            assert_eq!(holds("v<15", &value), None, "{value}");
+        }
+    }
+
+    #[test]
+    fn a_condition_that_fails_decides_even_beside_one_that_cannot_be_tested() {
+        let conditions = ["v<1", "w=a"].map(|typed| Condition::parse(typed, &action()).unwrap());
+        let result = |w| test(&conditions, json!({"v": "x", "w": w}).as_object().unwrap());
+        assert_eq!((result("a"), result("b")), (Match::NotANumber("v"), Match::No));
+    }
+
+    #[test]
+    fn mistakes_are_refused() {
+        for (typed, expected) in [
+            ("v", "is not a condition"),
+            ("=a", "is not a condition"),
+            ("v!a", "is not a condition"),
+            ("v<3.0.15", "\"3.0.15\" is not a number"),
+            ("v=/(/", "is not a regular expression"),
+            ("v=//", "it is empty"),
+            ("vv=1", "no output \"vv\"; its outputs are v, w"),
+        ] {
+            let error = Condition::parse(typed, &action()).unwrap_err().to_string();
+            assert!(error.contains(expected), "{typed}: {error}");
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The table of `--group` counts every node of a job, and shows the regions that it has not reached.
+
+use super::{Site, Us};
+use crate::grouping::{rows, run_in};
+use crate::nodes::failing;
+use crate::support::Ended;
+
+impl Site {
+    async fn run_with_options(&self, line: &str) -> Ended {
+        run_in(&mut self.client(&[]).await, line, self.environment(&[])).await
+    }
+}
+
+/// Returns the label and the number of nodes of each row.
+fn counts(ended: &Ended) -> Vec<String> {
+    let end = ended.out.find("NODES").unwrap() + "NODES".len();
+    let table = ended.out.lines().skip(1).take_while(|line| !line.starts_with("Finished"));
+    rows(&table.map(|line| &line[..end]).collect::<Vec<_>>().join("\n"))
+}
+
+#[tokio::test(start_paused = true)]
+async fn rows_count_the_nodes_of_earlier_and_later_runs() {
+    let (site, _us) = Site::listed(&["b1", "b2", "b3", "b4", "b5.far.us"]).await;
+    site.start(&[("a", failing)]).await;
+    let line = "req rpcutil ping --job ping --group --limit";
+
+    let first = site.run_with_options(&format!("{line} 3")).await;
+    let second = site.run_with_options(&format!("{line} 4")).await;
+    let idle = site.run_with_options(&format!("{line} 4")).await;
+
+    assert_eq!(
+        counts(&first)
+            .iter()
+            .map(|row| row.rsplit(' ').next().unwrap().parse::<u8>().unwrap())
+            .sum::<u8>(),
+        6
+    );
+    assert!(counts(&first).contains(&"not asked yet 3".to_owned()), "{first:?}");
+    assert_eq!(
+        counts(&second),
+        ["ok 1", "done in earlier runs 2", "not asked yet 2", "failed earlier: no luck 1"]
+    );
+    assert_eq!(counts(&idle)[0], "done in earlier runs 3");
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_region_is_never_shown_as_empty() {
+    let (site, us) = Site::listed(&["a", "b"]).await;
+    site.set_power("off", false);
+    us.set(Us::Lost);
+
+    let ended = site.run_with_options("req rpcutil ping --group").await;
+
+    assert_eq!(
+        rows(&ended.out)[..4],
+        [
+            "RESULT NODES eu us WHICH",
+            "ok 2 2 ? a b",
+            "missed (offline) 1 1 ? off",
+            "region not reached ? - ? us"
+        ]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn selection_is_no_part_of_the_job() {
+    let (site, _us) = Site::listed(&["a", "b"]).await;
+    let first = site.run_with_options("req rpcutil ping --job p --show-if pong=0 --senders").await;
+    let second = site.run_with_options("req rpcutil ping --job p --group").await;
+    assert_eq!((first.code(), first.out.as_str(), second.code()), (0, "", 0));
+    assert_eq!(counts(&second), ["done in earlier runs 2"]);
+}
