@@ -42,6 +42,7 @@ class Setup:
     nodes: tuple[int, ...] = (10, 10, 10)
     # The number of nodes that share a connection.
     shared: int = 1
+    agents: tuple[str, ...] = ("rpcutil", "puppet")
     round_trip: float = 0
     options: str = ""
     # The fate of the last node: "off", "silent", or none.
@@ -60,12 +61,14 @@ SETUPS = [
 class Nodes:
     """Nodes that share a connection. They match every filter, and answer every action like a ping."""
 
-    def __init__(self, names: list[str]) -> None:
-        self.names = names
+    def __init__(self, names: list[str], agents: tuple[str, ...]) -> None:
+        self.names, self.agents = names, agents
         self.is_silent = False
+        # Returns a node's own reply to an agent, instead of the one to a ping.
+        self.reply: Callable[[str, str], str] | None = None
 
     async def serve(self, port: int) -> None:
-        agents = [f"mcollective.broadcast.agent.{agent}" for agent in ("rpcutil", "puppet")]
+        agents = [f"mcollective.broadcast.agent.{agent}" for agent in self.agents]
         subjects = [subject for name in self.names for subject in (f"mcollective.node.{name}", *agents)]
         nats = Nats(await connect(port), BROADCAST, *subjects)
         try:
@@ -80,7 +83,8 @@ class Nodes:
         call = Call(envelope["agent"], {}, identifier=envelope["requestid"])
         names = self.names if subject == BROADCAST else [subject.removeprefix("mcollective.node.")]
         # A discovery reads only the headers, so one body is enough.
-        start = transport_start(call.secure_reply(names[0], "pong" if subject == BROADCAST else PONG))
+        body = "pong" if subject == BROADCAST else self.reply(names[0], call.agent) if self.reply else PONG
+        start = transport_start(call.secure_reply(names[0], body))
         for name in names:
             end = transport_end({"mc_sender": name, **echoed(outer["headers"])})
             nats.publish(str(outer["headers"]["reply-to"]), start + end)
@@ -112,7 +116,7 @@ class Fabric(Fleet):
                 self.start_machine(region, machine, cluster)
             names = [f"web{number}.{region}.example.net" for number in range(nodes)]
             for start in range(0, nodes, self.setup.shared):
-                self.nodes.append(Nodes(names[start : start + self.setup.shared]))
+                self.nodes.append(Nodes(names[start : start + self.setup.shared], self.setup.agents))
                 places.append(BROKERS + cluster[len(places) % servers])
         self.tasks += [asyncio.create_task(nodes.serve(port)) for nodes, port in zip(self.nodes, places, strict=True)]
 

@@ -10,6 +10,8 @@ SITES_FLAGS ?=
 SERVICES_FLAGS ?=
 # More arguments for bench-missed, for example --only end.
 MISSED_FLAGS ?=
+# More arguments for bench-group, for example --only screens.
+GROUP_FLAGS ?=
 # More arguments for bench-state, for example --quick.
 GROWTH_FLAGS ?=
 # More arguments for the benchmark harness, for example --quick or a part of a name.
@@ -57,6 +59,11 @@ bench-missed: ## measure: Measure the time of commands, the names of missed node
 	  && PYTHONPATH=tests/network python3 -B bench/missed.py --nats-server "$$NATS_SERVER" \
 	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" --previous "$(or $(PREVIOUS),$$(.ci/earlier-release 1))" \
 	  $${CHORIA:+--choria "$$CHORIA"} $(MISSED_FLAGS)
+
+bench-group: ## measure: Measure what --group costs with 50,000 replies, and show its table for 300 and 5,000 (root)
+	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
+	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/grouping.py --nats-server "$$NATS_SERVER" \
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(GROUP_FLAGS)
 
 bench-broker: ## measure: Measure what 10,000 nodes and two stopped gateways cost a broker (needs 5 GiB)
 	$(WITH_NATS) && python3 -B bench/broker.py --nats-server "$$NATS_SERVER"
