@@ -25,14 +25,30 @@ fn text(output: &Output, code: i32) -> String {
     text
 }
 
+/// Returns the words of a line, apart from dates such as `2027-01-02T06:33:00Z`.
+fn without_times(line: &str) -> Vec<&str> {
+    line.split(' ').filter(|word| !(word.starts_with("20") && word.contains('Z'))).collect()
+}
+
 #[tokio::test]
-async fn demo_runs_the_job_of_the_readme_and_stores_nothing_for_the_user() {
+async fn demo_prints_the_output_in_the_readme_and_stores_nothing_for_the_user() {
     let _turn = MACHINE.share().await;
     let home = tempfile::tempdir().unwrap();
 
     let shown = text(&run(home.path(), "lab demo").await, 0);
 
-    assert_eq!(shown.matches("\n$ antiphon req puppet disable --job freeze\n").count(), 2);
+    assert_eq!(shown.matches("\n$ antiphon req puppet disable --job freeze-0107\n").count(), 2);
+    let readme =
+        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../README.md"));
+    let readme = readme.unwrap();
+    let blocks = readme.split("```console\n").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let quoted: Vec<_> =
+        blocks.flat_map(str::lines).filter(|line| !["", "…"].contains(line)).collect();
+    assert!(quoted.iter().any(|line| line.ends_with("--group")), "{quoted:?}");
+    let mut printed = shown.lines().map(without_times);
+    for line in quoted.into_iter().map(without_times) {
+        assert!(printed.any(|it| it == line), "the demo does not print {line:?} there:\n{shown}");
+    }
     assert!(shown.contains("---- ping statistics ----"), "the ping's own output: {shown}");
     assert_eq!(home.path().read_dir().unwrap().count(), 0);
 }

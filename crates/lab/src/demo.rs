@@ -1,5 +1,5 @@
-//! The demonstration: a job that misses a region and is finished later, a detour, and a killed
-//! gateway, in less than a minute.
+//! The demonstration: a question to the fleet, a job that misses a region and is finished later, a
+//! detour, and a killed gateway, in less than a minute.
 //!
 //! The commands of clients and operators run as separate processes. Each is printed as it is run,
 //! with its own output.

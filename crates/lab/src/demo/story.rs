@@ -7,8 +7,12 @@ use serde_json::Value;
 use super::{DemoError, HOME, NODES, Stage, say, shell::node_of};
 use crate::{Nodes, UpError, names, node_config::NodeFiles, relay::Relay, wait};
 
+/// The question of the README.
+const QUESTION: &str = "req package status package=openssl --group";
+/// The version of openssl that most nodes are given. All simulated nodes begin with an older one.
+const NEW_VERSION: &str = "3.5.4-1";
 /// The job of the README.
-const JOB: &str = "req puppet disable --job freeze";
+const JOB: &str = "req puppet disable --job freeze-0107";
 /// The region that is cut off.
 const FAR: &str = "us";
 /// The region that carries the detour.
@@ -46,12 +50,39 @@ async fn introduce(stage: &mut Stage) -> Result<(), DemoError> {
         document.get("nodes").and_then(Value::as_array).is_some_and(|all| all.len() == ALL_NODES)
     })
     .await?;
-    ping(stage).await
+    let behind = upgrade_most_nodes(stage).await?;
+    say("\nWhich version of openssl is installed where?");
+    let table = stage.shell.show(QUESTION, 0).await?;
+    let upgraded = (ALL_NODES - behind).to_string();
+    if !table.lines().any(|row| row.split_whitespace().take(2).eq([NEW_VERSION, &upgraded])) {
+        return Err(DemoError::Failed(format!("no row has {upgraded} nodes with {NEW_VERSION}")));
+    }
+    say("\n-> Equal replies share a row. Most of region ap is behind, and so is one node in us.");
+    Ok(())
+}
+
+/// Upgrades openssl on most nodes, without showing that. Returns the number of the others.
+async fn upgrade_most_nodes(stage: &Stage) -> Result<usize, DemoError> {
+    let is_behind =
+        |region, number| (region == THIRD && number > 2) || (region == FAR && number == 7);
+    let mut line = format!("req package install package=openssl version={NEW_VERSION}");
+    let mut behind = 0;
+    for region in [HOME, FAR, THIRD] {
+        for number in 1..=NODES {
+            if is_behind(region, number) {
+                behind += 1;
+            } else {
+                line.push_str(&format!(" -I {}", names::node(region, number)));
+            }
+        }
+    }
+    stage.shell.json(&line).await?;
+    Ok(behind)
 }
 
 async fn miss(stage: &mut Stage) -> Result<(), DemoError> {
     begin(stage, "Region us is cut off, and one node in eu is down");
-    say("You disable Puppet everywhere, as a job named freeze.");
+    say("You disable Puppet everywhere, as a job named freeze-0107.");
     lines_to_far(stage).for_each(Relay::cut);
     let node = last_node(stage).process_mut();
     node.terminate();
@@ -59,7 +90,7 @@ async fn miss(stage: &mut Stage) -> Result<(), DemoError> {
     until_hops(stage, "region us is still reached", |hops| hops.is_empty()).await?;
     stage.shell.show(JOB, INCOMPLETE).await?;
 
-    let job = stage.shell.json("jobs show freeze").await?;
+    let job = stage.shell.json("jobs show freeze-0107").await?;
     let is_only = |list: &str, first: &str, name: &str| {
         let entries = job.pointer(list).and_then(Value::as_array);
         matches!(entries.map(Vec::as_slice), Some([only]) if only.pointer(first).is_some_and(|found| found == name))
@@ -72,14 +103,14 @@ async fn miss(stage: &mut Stage) -> Result<(), DemoError> {
     check_acted_once(stage, acted)?;
     let left = ALL_NODES - acted;
     say(&format!(
-        "\n-> Exit code 2: {acted} nodes have acted, and {left} have not. The job is stored for your"
+        "\n-> Exit code 2: {acted} nodes have run the action, and {left} have not. The job is stored"
     ));
-    say("   account on this machine, so you only have to repeat the command here.");
+    say("   in your account on this machine, so you only have to rerun the command here.");
     Ok(())
 }
 
 async fn finish(stage: &mut Stage) -> Result<(), DemoError> {
-    begin(stage, "Both are back, and the same line finishes the job");
+    begin(stage, "Both are back, and the same command finishes the job");
     lines_to_far(stage).for_each(Relay::restore);
     last_node(stage).start().await.map_err(UpError::from)?;
     until_hops(stage, "region us is not reached again", |hops| !hops.is_empty()).await?;
@@ -88,9 +119,9 @@ async fn finish(stage: &mut Stage) -> Result<(), DemoError> {
     check_acted_once(stage, ALL_NODES)?;
     let asked = NODES + 1;
     say(&format!(
-        "\n-> Exit code 0: only the {asked} missing nodes were asked. The nodes' own logs show"
+        "\n-> Exit code 0: the request went only to the {asked} missing nodes. The nodes' own logs"
     ));
-    say(&format!("   that each of the {ALL_NODES} has acted exactly once."));
+    say(&format!("   show that each of the {ALL_NODES} has run the action exactly once."));
     Ok(())
 }
 
@@ -103,7 +134,7 @@ async fn detour(stage: &mut Stage) -> Result<(), DemoError> {
     .await?;
     stage.shell.show("routes", 0).await?;
     ping(stage).await?;
-    say("\n-> The next hop to region us is now a gateway of ap, and all nodes answer.");
+    say("\n-> The next hop to region us is now a gateway of ap, and all nodes reply.");
     Ok(())
 }
 
@@ -116,7 +147,7 @@ async fn kill_gateway(stage: &mut Stage) -> Result<(), DemoError> {
     })
     .await?;
     ping(stage).await?;
-    say("\n-> The other gateway of region us has taken over, and all nodes answer.");
+    say("\n-> The other gateway of region us has taken over, and all nodes reply.");
     Ok(())
 }
 
