@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_text::printable::clean_line;
 use antiphon_wire::Cluster;
-use antiphon_wire::reach::Unasked;
+use antiphon_wire::reach::{Delivery, ObstacleKind, RegionReport, Unasked};
 
 use crate::answers::Answers;
 use crate::doubt::{Cause, Doubt, Remedy};
@@ -43,7 +43,7 @@ struct Row {
     /// The reason why no gateway sends the request there, if none does.
     unasked: Option<Unasked>,
     is_local: bool,
-    has_obstacle: bool,
+    access: Access,
     /// All doubts. The first of each stage decides.
     doubts: BTreeMap<Stage, Vec<Doubt>>,
     /// The remedies for the first doubt about the request, and about its companion.
@@ -73,6 +73,19 @@ enum Role {
     Empty,
     /// It must get the request, and is reached unless there is a doubt.
     Addressed,
+}
+
+/// The ability of requests to get to a region.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Access {
+    #[default]
+    Open,
+    /// It is a site that is away, but the request may have arrived, or may still do so.
+    Away,
+    /// It is a site that is away, and the request was dropped.
+    Skipped,
+    /// It is lost, its links are suspect, or requests are halted.
+    Blocked,
 }
 
 /// The evidence that has raised a doubt. Regions are reported in this order, and then by name.
@@ -220,7 +233,7 @@ impl Row {
         let mut row = Self {
             role: Role::NotNeeded,
             is_local: report.is_local,
-            has_obstacle: report.obstacle.is_some(),
+            access: Access::of(report),
             federation: report.federation.clone(),
             ..Self::default()
         };
@@ -263,6 +276,18 @@ impl Row {
 
     fn first_doubt(&self, stage: Stage) -> Option<&Doubt> {
         self.doubts.get(&stage)?.first()
+    }
+}
+
+impl Access {
+    fn of(report: &RegionReport) -> Self {
+        let is_dropped = matches!(report.delivery, Some(Delivery::Dropped(_)));
+        match report.obstacle.as_ref().map(|obstacle| obstacle.kind) {
+            None => Self::Open,
+            Some(ObstacleKind::Away) if is_dropped => Self::Skipped,
+            Some(ObstacleKind::Away) => Self::Away,
+            Some(ObstacleKind::Suspect | ObstacleKind::Blocked) => Self::Blocked,
+        }
     }
 }
 

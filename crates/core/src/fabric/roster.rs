@@ -70,6 +70,9 @@ pub(crate) struct Expected {
     advertised_sites: Spokes,
     /// When this process saw the absence begin. Its date follows a clock that is corrected.
     began: Option<Now>,
+    /// The time from which this process has seen it away and without a working link, on the monotonic
+    /// clock. The date of the absence may come from a hub's clock, or from before a restart.
+    pub(crate) away_from: Option<Duration>,
     /// When an absent region is given up unless it is a member, on the monotonic clock.
     until: Duration,
     /// The time until which its last refused link counts, on the monotonic clock.
@@ -239,7 +242,9 @@ impl Roster {
             let allowed = config.away.filter(|_| may_be_off).unwrap_or_default();
             let left = allowed.saturating_sub(now.unix.saturating_sub(absence.since));
             let Some(it) = self.regions.get_mut(region) else { continue };
-            it.absence = Some(Absence { is_away: absence.is_away || !left.is_zero(), ..absence });
+            let is_away = absence.is_away || !left.is_zero();
+            it.absence = Some(Absence { is_away, ..absence });
+            it.away_from = (is_away && !signs.is_linked).then(|| it.away_from.unwrap_or(now.mono));
             let ends = [now.mono.saturating_add(left), it.until, it.refused_until];
             // No route changes when such a link has lasted, or ends.
             let link = signs.is_linked.then(|| now.mono + LINKED_AFTER);
@@ -390,6 +395,7 @@ impl Expected {
         self.is_claimed = claim.is_some();
         let Some(&Unreached { cause, has_adverts, is_member, is_gone, .. }) = signs else {
             (self.absence, self.refused_until) = (None, Duration::ZERO);
+            self.away_from = None;
             return true;
         };
         self.is_offer_current = false;

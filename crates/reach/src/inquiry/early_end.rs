@@ -3,6 +3,9 @@
 //! The gateways report the [`Attendance`] of each region. If the replies match it, and the client has the
 //! names of the absent nodes, then waiting would not change the result. In any doubt the client gives up
 //! this attempt, and the inquiry continues as if there had been none.
+//!
+//! A site that is away is no doubt if the gateway has dropped the discovery, and so reports that no node
+//! there has got it. A site whose links are only quiet may still get it, and is awaited.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -88,7 +91,7 @@ impl Inquiry {
     fn compare_attendance(&self, known: &KnownNodes, judgement: &Judgement) -> Comparison {
         let answers = &self.attempt.answers;
         let regions = answers.attendance();
-        if judgement.has_obstacle() || regions.values().any(|it| *it == Attendance::Unknown) {
+        if judgement.has_blocked_region() || regions.values().any(|it| *it == Attendance::Unknown) {
             return Comparison::Impossible;
         }
         if regions.values().any(|it| *it == Attendance::Awaited) {
@@ -105,7 +108,9 @@ impl Inquiry {
         let mut are_equal = true;
         for (&name, attendance) in &regions {
             let Attendance::Nodes(nodes) = attendance else { return Comparison::Impossible };
-            if statements.get(name).is_some_and(|statement| !statement.lists_exactly(nodes.nodes)) {
+            // A site that was skipped sends no tally.
+            let statement = statements.get(name).filter(|_| !judgement.has_skipped(name));
+            if statement.is_some_and(|statement| !statement.lists_exactly(nodes.nodes)) {
                 return Comparison::Impossible;
             }
             expected = expected.merged(*nodes);

@@ -6,7 +6,7 @@ use antiphon_text::printable::clean_line;
 use antiphon_wire::Cluster;
 use antiphon_wire::reach::Unasked;
 
-use super::{Judgement, Role, Row, Stage};
+use super::{Access, Judgement, Role, Row, Stage};
 use crate::doubt::{Doubt, Remedy};
 use crate::known::Statements;
 use crate::{MissedNodes, Missing};
@@ -42,13 +42,23 @@ impl Judgement {
     /// Returns the regions to which the gateways would send such a request at present.
     pub fn open_regions(&self) -> BTreeSet<String> {
         self.regions(|row| {
-            !row.has_obstacle && !matches!(row.role, Role::Unaddressed | Role::Excluded)
+            row.access == Access::Open && !matches!(row.role, Role::Unaddressed | Role::Excluded)
         })
     }
 
     /// Returns true if a further region should get it, but is lost, away or halted.
     pub fn has_obstacle(&self) -> bool {
-        self.rows.values().any(|row| row.has_obstacle)
+        self.rows.values().any(|row| row.access != Access::Open)
+    }
+
+    /// Returns true if a region should get it, but is lost or halted.
+    pub(crate) fn has_blocked_region(&self) -> bool {
+        self.rows.values().any(|row| row.access == Access::Blocked)
+    }
+
+    /// Returns true if a region is a site that is away, and the request to it was dropped.
+    pub(crate) fn has_skipped(&self, region: &str) -> bool {
+        self.rows.get(region).is_some_and(|row| row.access == Access::Skipped)
     }
 
     /// Returns the client's region, if a gateway reports it.
@@ -100,10 +110,13 @@ impl Judgement {
         self.has_mute_gateway
     }
 
-    /// Returns true if the own region is addressed, and nothing is missing, awaited or worth a note.
+    /// Returns true if the own region is addressed, and nothing is missing, awaited or worth a note, apart
+    /// from the sites that were skipped.
     pub(crate) fn is_beyond_doubt(&self) -> bool {
-        let is_clear =
-            |row: &Row| row.remedies.is_empty() && row.doubts.values().all(Vec::is_empty);
+        let is_clear = |row: &Row| {
+            row.remedies.is_empty()
+                && (row.access == Access::Skipped || row.doubts.values().all(Vec::is_empty))
+        };
         self.rows.values().any(|row| row.is_local && row.statement.is_some())
             && self.rows.values().all(is_clear)
             && self.other_gaps == Missing::default()

@@ -256,7 +256,7 @@ impl Answering<'_> {
             report.tallies = self.gateway.counting.tallies(self.question, &view.region, self.now);
             report.early_tallies =
                 self.gateway.counting.early_tallies(self.question, &view.region, self.now);
-            report.obstacle = self.obstacle(view);
+            report.obstacle = self.obstacle(view).or_else(|| self.earlier_absence(&view.region));
             report.delivery = self.delivery(&view.region);
             report.count = self.gateway.counting.count(
                 self.question,
@@ -329,6 +329,17 @@ impl Answering<'_> {
             || halts.stops_caller(&self.question.intent.caller).is_some()
             || halts.stops_pair(self.gateway.region(), &view.region).is_some();
         is_halted.then(|| blocked("requests are halted: an operator can lift the halt"))
+    }
+
+    /// Returns the obstacle for a site that has returned since its discovery was dropped. Without it,
+    /// that drop would count as a loss, and the command would fail.
+    fn earlier_absence(&self, site: &RegionId) -> Option<Obstacle> {
+        let is_skipped = self.gateway.counting.has_skipped(&self.question.request, site, self.now);
+        is_skipped.then(|| Obstacle {
+            kind: ObstacleKind::Away,
+            since: None,
+            cause: "away when the search began; it has returned since".to_owned(),
+        })
     }
 
     fn clock(&self, view: &RegionView) -> Option<ClockRange> {

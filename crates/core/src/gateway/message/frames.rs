@@ -105,7 +105,14 @@ impl Gateway {
     pub(crate) fn forward(&mut self, queued: Queued) {
         let halted = self.rules.check_halts_of_frame(&queued.frame.end);
         let allowed = halted.and_then(|()| self.siblings.check_new_join(&queued, self.view()));
-        let step = allowed.map_or_else(Step::Drop, |()| self.next_step(&queued.frame));
+        let mut step = allowed.map_or_else(Step::Drop, |()| self.next_step(&queued.frame));
+        let end = &queued.frame.end;
+        if step == Step::Wait
+            && let Some(request) = self.traffic.discovery_for_away_site(end, self.view())
+        {
+            self.counting.on_site_skipped(request, &end.to);
+            step = Step::Drop(DropReason::Away);
+        }
         self.take_step(step, queued, None);
     }
 

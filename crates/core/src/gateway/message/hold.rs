@@ -1,12 +1,15 @@
 //! The time for which frames and receipts wait for a route.
 //!
 //! A lost link has to be dialled again, which takes a number of round trips. So the hold grows with
-//! the distance of the region.
+//! the distance of the region. A discovery does not wait for a site that has been away for longer than
+//! that, because its client could not end early meanwhile.
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_wire::RequestId;
+
 use crate::{
-    RegionId,
+    Body, EndToEnd, RegionId,
     fabric::database::Database,
     gateway::{fabric::peer::Peer, message::Traffic, parts::view::FabricView},
 };
@@ -31,6 +34,18 @@ impl FormerTrips {
 }
 
 impl Traffic {
+    /// Returns the id of a discovery of our own clients, if it is not to wait for a route.
+    pub(crate) fn discovery_for_away_site<'a>(
+        &self,
+        end: &'a EndToEnd,
+        view: FabricView<'_>,
+    ) -> Option<&'a RequestId> {
+        let Body::Request(request) = &end.body else { return None };
+        let is_ours = request.target.is_discovery() && end.creator == *view.me;
+        (is_ours && view.away_for(&end.to)? > self.hold_for(&end.to, view))
+            .then_some(&request.request)
+    }
+
     /// Returns how long a frame for this region waits while there is no route.
     pub(crate) fn hold_for(&self, region: &RegionId, view: FabricView<'_>) -> Duration {
         let periods = &view.config.periods;

@@ -1,5 +1,7 @@
 //! Sites that are often off: who expects them, and when they are away.
 
+use antiphon_wire::reach::{Attendance, ObstacleKind, ReachAnswer, ReachQuestion, Scope, Senders};
+
 use super::{quiet::net::Net, *};
 use crate::{Absence, AbsenceCause, AskFailure, RegionId, Spokes};
 
@@ -340,13 +342,85 @@ fn site_that_dials_a_data_centre_and_keeps_silent_stays_a_site() {
     assert!(is_site_at_dc(&net, "s1"));
 }
 
-#[test]
-fn request_for_a_site_that_is_away_is_dropped_as_away() {
+/// Returns a hub whose site `us` has just lost its link.
+fn hub_without_its_site() -> Bench {
     let mut config = config("eu", "eu-1");
     config.spokes.regions.insert("us".parse().unwrap());
     config.away = Some(Duration::from_secs(HOUR));
     let mut bench = Bench::with(config);
     bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
+    bench
+}
+
+/// Publishes the first message of a recording. Returns the reasons of the drops that follow at once.
+fn dropped_at_once(bench: &mut Bench, file: &str) -> Vec<DropReason> {
+    let (subject, payload) = golden(file, 0);
+    dropped(&bench.publish(&subject, payload))
+}
+
+/// Asks about the recorded ping as a client that would end early.
+fn ask_for_attendance(bench: &mut Bench) -> ReachAnswer {
+    let question = reach::question(golden("v1-ping.json", 0).1, &[]);
+    let scope = Some(Scope { collective: question.collective.clone(), agent: None });
+    let question =
+        ReachQuestion { listen_ms: Some(2000), scope, wants_attendance: true, ..question };
+    bench.handle(Event::ClientAsked { question: question.clone().into(), reply_to: String::new() });
+    bench.gateway.reach(&question, bench.now())
+}
+
+#[test]
+fn discovery_waits_only_for_a_site_that_has_just_left_or_is_lost() {
+    for (seconds, is_skipped) in [(0, false), (4, false), (6, true), (HOUR + 1, false)] {
+        let mut bench = hub_without_its_site();
+        bench.wait(seconds);
+
+        let reasons = dropped_at_once(&mut bench, "v1-ping.json");
+
+        assert_eq!(reasons, Vec::from_iter(is_skipped.then_some(DropReason::Away)), "{seconds} s");
+        let has_no_node = ask_for_attendance(&mut bench).attendance["us"]
+            == Attendance::Nodes(Senders::default());
+        assert_eq!(has_no_node, is_skipped, "{seconds} s");
+    }
+}
+
+#[test]
+fn action_waits_for_a_site_that_is_away() {
+    let mut bench = hub_without_its_site();
+    bench.wait(60);
+
+    assert_eq!(dropped_at_once(&mut bench, "v1-rpc-directed.json"), []);
+    assert_eq!(dropped(&[bench.wait(1), bench.wait(10)].concat()), [DropReason::Away]);
+}
+
+#[test]
+fn site_that_returns_during_a_search_is_still_away_for_it() {
+    let mut bench = hub_without_its_site();
+    bench.wait(60);
+    assert_eq!(dropped_at_once(&mut bench, "v1-ping.json"), [DropReason::Away]);
+
+    bench.link("us-1", "us");
+    bench.wait(1);
+
+    assert!(!bench.gateway.is_away(&region("us")));
+    let obstacle = ask_for_attendance(&mut bench).regions["us"].obstacle.clone();
+    assert_eq!(obstacle.map(|obstacle| obstacle.kind), Some(ObstacleKind::Away));
+}
+
+#[test]
+fn discovery_waits_for_a_site_that_has_a_link_but_no_route_yet() {
+    let mut bench = hub_without_its_site();
+    // Its adverts expire meanwhile.
+    bench.wait(HOUR / 2);
+
+    bench.greet("us-1", "us", Vec::new());
+
+    assert!(bench.gateway.is_away(&region("us")));
+    assert_eq!(dropped_at_once(&mut bench, "v1-ping.json"), []);
+}
+
+#[test]
+fn request_for_a_site_that_is_away_is_dropped_as_away() {
+    let mut bench = hub_without_its_site();
     for (seconds, reason) in [(0, DropReason::Away), (HOUR, DropReason::NoRoute)] {
         bench.wait(seconds);
         let (subject, payload) = golden("v1-ping.json", 0);

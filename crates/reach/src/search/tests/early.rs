@@ -1,7 +1,8 @@
 //! Searches that end before their timeout. The client is in `eu`, and each region has one gateway.
 
 use antiphon_wire::reach::{
-    Attendance, ConfirmedServers, NamesAnswer, NamesPage, ReachQuestion, Tally,
+    Attendance, ConfirmedServers, NamesAnswer, NamesPage, Obstacle, ObstacleKind, ReachQuestion,
+    Tally,
 };
 
 use super::*;
@@ -213,5 +214,46 @@ fn search_waits_in_any_doubt() {
     for (index, edit) in doubts.into_iter().enumerate() {
         let (_, took) = Fabric { edit, ..fabric() }.search();
         assert_eq!(took, TIMEOUT, "doubt {index}");
+    }
+}
+
+/// Adds a site that is away, and whose discovery the gateway has dropped.
+fn add_skipped_shop(answer: &mut ReachAnswer) -> &mut RegionReport {
+    if !answer.attendance.is_empty() {
+        answer.attendance.insert("shop".to_owned(), Attendance::Nodes(Senders::default()));
+    }
+    answer.regions.entry("shop".to_owned()).or_insert(RegionReport {
+        obstacle: Some(Obstacle { kind: ObstacleKind::Away, since: None, cause: "off".to_owned() }),
+        delivery: Some(Delivery::Dropped("away".to_owned())),
+        count: Some(Count::Awaited(None)),
+        ..RegionReport::default()
+    })
+}
+
+#[test]
+fn skipped_site_delays_nothing_and_is_named() {
+    let (early, took) = Fabric { edit: |answer| _ = add_skipped_shop(answer), ..fabric() }.search();
+
+    assert!(took <= CHECKED * 5 / 4, "{took:?}");
+    let missing = early.unwrap().missing();
+    assert_eq!((missing.regions.len(), missing.away[0].region.as_str()), (0, "shop"));
+}
+
+#[test]
+fn search_waits_for_a_site_that_may_get_the_discovery_or_is_lost() {
+    let doubts: [fn(&mut ReachAnswer); 5] = [
+        |answer| add_skipped_shop(answer).delivery = Some(Delivery::Pending),
+        |answer| add_skipped_shop(answer).delivery = Some(Delivery::InDoubt),
+        |answer| add_skipped_shop(answer).obstacle = None,
+        |answer| add_skipped_shop(answer).obstacle.as_mut().unwrap().kind = ObstacleKind::Blocked,
+        // Only a receipt of another region shows the drop.
+        |answer| {
+            add_skipped_shop(answer);
+            answer.attendance.insert("shop".to_owned(), Attendance::Unknown);
+        },
+    ];
+    for (index, edit) in doubts.into_iter().enumerate() {
+        let (_, took) = Fabric { edit, ..fabric() }.search();
+        assert!(took >= TIMEOUT, "doubt {index}: {took:?}");
     }
 }

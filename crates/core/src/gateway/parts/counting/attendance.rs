@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_wire::{
     RequestId,
-    reach::{Attendance, ConfirmedServers, Delivery, ReachQuestion, Scope, Tally},
+    reach::{Attendance, ConfirmedServers, Delivery, ReachQuestion, Scope, Senders, Tally},
 };
 
 use super::{Counting, checks::Arrived, searches::Search};
@@ -24,6 +24,9 @@ pub(super) struct Calls {
     parts: BTreeMap<GatewayId, Part>,
     /// True if the discovery may not have arrived, so that no check can count.
     has_failed: bool,
+    /// True if this gateway has dropped the discovery, because the region is a site that was away. A
+    /// receipt with that reason does not count, because any region can send one.
+    is_skipped: bool,
 }
 
 #[derive(Debug)]
@@ -40,6 +43,9 @@ impl Calls {
     }
 
     fn attendance(&self) -> Attendance {
+        if self.is_skipped {
+            return Attendance::Nodes(Senders::default());
+        }
         if self.has_failed {
             return Attendance::Unknown;
         }
@@ -70,6 +76,19 @@ impl Calls {
 }
 
 impl Counting {
+    /// Notes that a discovery was dropped instead of waiting for a site that is away.
+    pub(crate) fn on_site_skipped(&mut self, request: &RequestId, site: &RegionId) {
+        let search = self.searches.get_mut(request);
+        if let Some(census) = search.and_then(|search| search.regions.get_mut(site)) {
+            census.calls.is_skipped = true;
+        }
+    }
+
+    pub(crate) fn has_skipped(&self, request: &RequestId, site: &RegionId, now: Now) -> bool {
+        let search = self.searches.get(request, now.mono);
+        search.and_then(|search| search.regions.get(site)).is_some_and(|it| it.calls.is_skipped)
+    }
+
     /// Orders the check of our own broker for a client, and returns the calls to other regions that are due.
     pub(crate) fn on_attendance_wanted(
         &mut self,

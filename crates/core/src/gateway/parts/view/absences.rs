@@ -32,6 +32,12 @@ impl<'a> FabricView<'a> {
         self.absence(region).is_some_and(|absence| absence.is_away)
     }
 
+    /// Returns how long this gateway has seen a site away; `None` if it is not away, or has a link again.
+    pub(crate) fn away_for(self, region: &RegionId) -> Option<Duration> {
+        let from = self.adverts.roster().get(region)?.away_from.filter(|_| self.is_away(region))?;
+        Some(self.now.mono.saturating_sub(from))
+    }
+
     /// Returns true if only the configuration shows that a region exists.
     pub(crate) fn has_never_linked(self, region: &RegionId) -> bool {
         self.adverts.roster().get(region).is_some_and(|known| known.is_only_named)
