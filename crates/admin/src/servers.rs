@@ -52,6 +52,10 @@ pub struct ServerFacts {
     pub leaf_nodes: Vec<String>,
     /// Names of the clusters that it is connected to by NATS gateways.
     pub nats_gateways: Vec<String>,
+    /// The reason why gateways cannot see who has got a discovery there, so that no search ends early. It
+    /// is for people, and follows the name of the server. Since 0.8.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub search_hindrance: Option<String>,
     /// Bytes that wait for each Antiphon gateway, by the name of its connection.
     pub pending: BTreeMap<String, u64>,
     /// Nodes that listen for directed requests, as collective and identity; `None` if the server

@@ -93,9 +93,9 @@ pub use budget::{MemoryBudget, MemoryPermit};
 pub use config::{BrokerConfig, ConfigError, TlsOptions};
 pub use memory::MemoryBroker;
 pub use monitor::{
-    ClosedConnection, Coverage, Listener, MonitorError, MonitorPages, MonitorUrl, MonitorUrlError,
-    MonitoredConnection, Monitors, Question, Routez, ServerState, ServerSubscribers, Subscriber,
-    Varz, VarzCluster,
+    ClosedConnection, Coverage, Hindrance, Listener, MonitorError, MonitorPages, MonitorUrl,
+    MonitorUrlError, MonitoredConnection, Monitors, Question, Routez, ServerState,
+    ServerSubscribers, Subscriber, Varz, VarzCluster, WantedSubject,
 };
 pub use port::{
     BarrierId, BrokerCommand, BrokerEvent, Delivery, Headers, Operation, Publication, Receipt,

@@ -59,7 +59,7 @@ pub use self::{
     glance::ServerState,
     pages::{MonitorError, MonitorPages},
     question::{Listener, Question},
-    subscribers::ServerSubscribers,
+    subscribers::{Hindrance, ServerSubscribers, WantedSubject},
 };
 use crate::{config::TlsOptions, port::ServerInfo};
 

@@ -18,6 +18,7 @@ mod coverage;
 mod dial_advice;
 pub mod docs;
 pub mod document;
+mod early_end;
 mod end_to_end;
 mod events;
 pub mod evidence;
@@ -144,7 +145,10 @@ pub const CATEGORIES: &[Category] = &[
     Category { name: "membership", checks: &[membership::CHECKS, quorum::CHECKS] },
     Category { name: "links", checks: &[links::CHECKS, addresses::CHECKS] },
     Category { name: "routing", checks: &[routing::CHECKS] },
-    Category { name: "broker", checks: &[broker::CHECKS, monitors::CHECKS, services::CHECKS] },
+    Category {
+        name: "broker",
+        checks: &[broker::CHECKS, monitors::CHECKS, services::CHECKS, early_end::CHECKS],
+    },
     Category {
         name: "policy",
         checks: &[

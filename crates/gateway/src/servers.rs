@@ -87,6 +87,7 @@ pub async fn read_overview(
 /// Reads `/varz`. `asked` is our clock at the time of the query.
 fn server(facts: &mut ServerFacts, varz: Varz, asked: Duration) {
     facts.is_choria = varz.is_choria();
+    facts.search_hindrance = varz.hindrance().map(|hindrance| hindrance.to_string());
     facts.name = varz.server_name;
     facts.version = varz.version;
     facts.max_pending = varz.max_pending;
@@ -129,6 +130,26 @@ mod tests {
             let mut facts = ServerFacts::default();
             server(&mut facts, page(varz), Duration::ZERO);
             assert_eq!(facts.is_choria, is_choria, "{account} {digest}");
+        }
+    }
+
+    #[test]
+    fn server_that_delays_searches_is_recognised() {
+        for (varz, expected) in [
+            (serde_json::json!({"subscriptions": 100_000}), None),
+            (
+                serde_json::json!({"subscriptions": 100_001}),
+                Some("has more than 100000 subscriptions"),
+            ),
+            (serde_json::json!({"leafnodes": 1}), Some("has a leaf connection")),
+            (
+                serde_json::json!({"gateway": {"name": "eu"}}),
+                Some("is configured for NATS gateways"),
+            ),
+        ] {
+            let mut facts = ServerFacts::default();
+            server(&mut facts, page(varz), Duration::ZERO);
+            assert_eq!(facts.search_hindrance.as_deref(), expected);
         }
     }
 

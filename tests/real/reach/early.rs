@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{
     GATEWAYS, PATIENCE,
-    expected::at,
+    expected::{at, stop},
     listed::{set, start_nodes, until_listed},
     user::{Ended, User},
 };
@@ -59,12 +59,7 @@ async fn commands_end_with_the_last_answer_of_a_cluster_and_name_a_node_that_is_
 #[tokio::test(flavor = "multi_thread")]
 async fn subscriber_that_no_list_has_is_awaited_in_any_region() {
     const TIMEOUT: Duration = Duration::from_secs(3);
-    let fabric = Fabric::up(|options| {
-        options.regions = 2;
-        options.gateways = 1;
-        options.nodes = 1;
-    })
-    .await;
+    let fabric = two_regions().await;
     let user = User::of(&fabric);
     for region in ["eu", "us"] {
         let mut tool = Peer::connect(&fabric.lab, region).await;
@@ -79,6 +74,56 @@ async fn subscriber_that_no_list_has_is_awaited_in_any_region() {
         assert!(began.elapsed() >= TIMEOUT, "{region}: {ended:#?}");
         assert_eq!((ended.code, ended.err.as_str()), (Some(0), ""), "{region}");
     }
+}
+
+async fn two_regions() -> Fabric {
+    Fabric::up(|options| {
+        options.regions = 2;
+        options.gateways = 1;
+        options.nodes = 1;
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn site_that_is_away_delays_no_command_and_is_named() {
+    let mut fabric = two_regions().await;
+    set(&fabric, "eu-1", "spokes.regions", vec!["us"]);
+    set(&fabric, "eu-1", "spokes.away", "3d");
+    fabric.restart("eu-1").await;
+    let user = User::of(&fabric);
+    user.until_good().await;
+
+    stop(&mut fabric, "us-1").await;
+
+    for line in [FIND, &format!("{DISABLE} --discovery-timeout 600")] {
+        let ended = early(&user, line).await;
+        assert_eq!((ended.code, lines(&ended)), (Some(0), fabric.nodes_of("eu")), "{ended:#?}");
+        assert!(ended.err.contains("1 site away: us"), "{ended:#?}");
+    }
+    let strict = early(&user, &format!("{FIND} --strict")).await;
+    assert_ne!(strict.code, Some(0), "{strict:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn adapter_delays_no_search_and_check_names_a_subscriber_that_does() {
+    const DISCOVERY: &str = "mcollective.broadcast.agent.discovery";
+    let fabric = two_regions().await;
+    let user = User::of(&fabric);
+    let mut tool = Peer::connect(&fabric.lab, "us").await;
+    tool.join(DISCOVERY, "adapter").await;
+    tool.barrier().await;
+    assert_eq!(early(&user, FIND).await.code, Some(0));
+
+    tool.subscribe(DISCOVERY).await;
+
+    let advised = wait::until(PATIENCE, async || {
+        user.run("find").await;
+        let (_, text) = at(&fabric, "eu-1", "check -o short").await;
+        text.split_once("BROK-045 warning").map(|(_, advice)| advice.to_owned())
+    });
+    let advice = advised.await.expect("check names the cause");
+    assert!(advice.contains("us-1 in region us") && advice.contains("subscribers"), "{advice}");
 }
 
 /// Restarts gateways and some nodes in turn, until this many commands have found all other nodes.
@@ -132,12 +177,7 @@ mod soak {
 #[tokio::test(flavor = "multi_thread")]
 async fn named_node_behind_an_export_rule_is_not_awaited() {
     const RULE: &str = "your region's policy does not export puppet disable to region us";
-    let fabric = Fabric::up(|options| {
-        options.regions = 2;
-        options.gateways = 1;
-        options.nodes = 1;
-    })
-    .await;
+    let fabric = two_regions().await;
     let user = User::of(&fabric);
     user.until_good().await;
     let apply = async |agents: &str| {

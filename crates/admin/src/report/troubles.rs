@@ -42,6 +42,18 @@ pub struct TroubleFacts {
     /// True if the broker denies the subjects on which the gateways of a region ping each other.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub are_pings_denied: bool,
+    /// Set if the gateway keeps failing to confirm which nodes have got a discovery. Since 0.8.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delayed_searches: Option<DelayedSearches>,
+}
+
+/// The latest searches, which all had to wait for their timeout.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DelayedSearches {
+    /// The time since the latest one.
+    pub age: Duration,
+    /// The reason for the latest one, for people.
+    pub reason: String,
 }
 
 /// The latest failed attempt to dial one target.

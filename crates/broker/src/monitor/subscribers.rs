@@ -2,7 +2,7 @@
 //!
 //! For each subject, a server walks all its subscriptions. So large servers are not asked.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, fmt, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::timeout;
@@ -21,6 +21,50 @@ const SUBSCRIPTIONS_MAX: u64 = 100_000;
 
 /// Limit on the connections that listen with wildcards outside a queue group. Each costs a request.
 const LISTENERS_MAX: usize = 16;
+
+/// A subject whose subscribers are wanted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WantedSubject {
+    /// A subject whose messages go to all nodes. Queue groups do not count: no node is in one there, but
+    /// Choria's adapters are.
+    Broadcast(String),
+    /// A subject whose nodes share a queue group.
+    Service(String),
+}
+
+/// A property of a server that keeps it from being asked for its subscribers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hindrance {
+    /// It may pass messages on to subscribers behind a leaf connection.
+    LeafConnections,
+    /// It may pass messages on to another cluster.
+    NatsGateways,
+    /// The walk through its subscriptions would take too long.
+    TooLarge,
+}
+
+impl fmt::Display for Hindrance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::LeafConnections => f.write_str("has a leaf connection"),
+            Self::NatsGateways => f.write_str("is configured for NATS gateways"),
+            Self::TooLarge => write!(f, "has more than {SUBSCRIPTIONS_MAX} subscriptions"),
+        }
+    }
+}
+
+impl Varz {
+    /// Returns the reason why [`Monitors::subscribers`] does not ask this server.
+    pub fn hindrance(&self) -> Option<Hindrance> {
+        if self.leafnodes > 0 {
+            Some(Hindrance::LeafConnections)
+        } else if !self.gateway.name.is_empty() {
+            Some(Hindrance::NatsGateways)
+        } else {
+            (self.subscriptions > SUBSCRIPTIONS_MAX).then_some(Hindrance::TooLarge)
+        }
+    }
+}
 
 /// The subscribers on one server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,13 +91,13 @@ impl Monitors {
     pub async fn subscribers(
         &self,
         mut servers: BTreeSet<String>,
-        subjects: &[String],
+        subjects: &[WantedSubject],
     ) -> Result<Vec<ServerSubscribers>, String> {
         let wanted = servers.clone();
         let mut asking: FuturesUnordered<_> =
             self.servers.iter().map(|url| self.subscribers_at(url, &wanted, subjects)).collect();
         let mut found = Vec::new();
-        let mut problem = "no monitor shows a server that was read before".to_owned();
+        let mut problem = "no monitoring port shows a server that was read before".to_owned();
         let answers = async {
             // The monitor of a server that is not wanted may hang, for example after a power cut.
             while !servers.is_empty()
@@ -65,7 +109,7 @@ impl Monitors {
                 }
             }
         };
-        timeout(TIMEOUT, answers).await.map_err(|_| "a monitor took too long")?;
+        timeout(TIMEOUT, answers).await.map_err(|_| "a monitoring port took too long")?;
         if servers.is_empty() { Ok(found) } else { Err(problem) }
     }
 
@@ -74,18 +118,15 @@ impl Monitors {
         &self,
         url: &MonitorUrl,
         wanted: &BTreeSet<String>,
-        subjects: &[String],
+        subjects: &[WantedSubject],
     ) -> Result<Option<ServerSubscribers>, String> {
         let mut client = Client::connect(url, self.tls.as_ref()).await?;
         let varz: Varz = client.get("/varz").await?;
         if !wanted.contains(&varz.server_id) {
             return Ok(None);
         }
-        if varz.subscriptions > SUBSCRIPTIONS_MAX {
-            return Err(format!("{url} has more than {SUBSCRIPTIONS_MAX} subscriptions"));
-        }
-        if varz.leafnodes > 0 || !varz.gateway.name.is_empty() {
-            return Err(format!("{url} has leaf connections or NATS gateways"));
+        if let Some(hindrance) = varz.hindrance() {
+            return Err(format!("{url} {hindrance}"));
         }
         // The server filters by account. Filtering its entries here would drop clients of other accounts that
         // import the subject.
@@ -94,12 +135,14 @@ impl Monitors {
             format!("/subsz?subs=1&limit={SUBSCRIPTIONS_MAX}{}", account.unwrap_or_default());
         let mut connections = Vec::new();
         let mut listeners = BTreeSet::new();
-        for subject in subjects {
+        for wanted in subjects {
+            let (WantedSubject::Broadcast(subject) | WantedSubject::Service(subject)) = wanted;
             let page: Subsz = client.get(&format!("{query}&test={}", escaped(subject))).await?;
             let (exact, wildcards): (Vec<_>, Vec<_>) =
                 page.subscriptions_list.iter().partition(|found| found.subject == *subject);
-            connections
-                .push(exact.iter().map(|found| connection_number(&varz, found.cid)).collect());
+            let is_service = matches!(wanted, WantedSubject::Service(_));
+            let nodes = exact.iter().filter(|found| is_service || found.qgroup.is_empty());
+            connections.push(nodes.map(|found| connection_number(&varz, found.cid)).collect());
             // Gateways subscribe in queue groups.
             let ungrouped = wildcards.iter().filter(|found| found.qgroup.is_empty());
             listeners.extend(ungrouped.map(|found| found.cid));

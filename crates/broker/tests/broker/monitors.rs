@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_broker::{MonitorUrl, Monitors, Subscriber};
+use antiphon_broker::{MonitorUrl, Monitors, ServerSubscribers, Subscriber, WantedSubject};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::{TcpListener, TcpStream},
@@ -13,6 +13,7 @@ use tokio::{
 use crate::support::{Client, NatsServer, config};
 
 const NODE: &str = "mcollective.node.n1.example.net";
+const DISCOVERY: &str = "mcollective.broadcast.agent.discovery";
 
 async fn read(servers: &[&str]) -> (BTreeSet<String>, Option<String>) {
     let urls: Vec<MonitorUrl> = servers.iter().map(|url| url.parse().unwrap()).collect();
@@ -150,9 +151,52 @@ async fn only_the_account_of_our_own_connection_counts() {
     }
 }
 
+async fn subscribers(
+    monitors: &Monitors,
+    server: &str,
+    subjects: &[WantedSubject],
+) -> Result<Vec<ServerSubscribers>, String> {
+    loop {
+        let found = monitors.subscribers([server.to_owned()].into(), subjects).await;
+        // The time limit for this query is short.
+        if !found.as_ref().is_err_and(|why| why.contains("took too long")) {
+            return found;
+        }
+    }
+}
+
+#[tokio::test]
+async fn queue_groups_count_as_subscribers_only_for_services() {
+    const SERVICE: &str = "mcollective.broadcast.service.registry";
+    let server = NatsServer::start("").await;
+    let mut node = Client::start(config(&[server.url()]));
+    let connection = node.connected().await;
+    node.subscribed(DISCOVERY).await;
+    let address = server.url().rsplit('/').next().unwrap().to_owned();
+    let mut adapter = BufReader::new(TcpStream::connect(address).await.unwrap());
+    let commands = format!(
+        "CONNECT {{\"verbose\":false}}\r\nSUB {DISCOVERY} ingest 1\r\nSUB {SERVICE} all 2\r\nPING\r\n"
+    );
+    adapter.write_all(commands.as_bytes()).await.unwrap();
+    let mut heard = String::new();
+    while !heard.ends_with("PONG\r\n") {
+        assert_ne!(adapter.read_line(&mut heard).await.unwrap(), 0, "{heard}");
+    }
+    let monitors = Monitors::new(vec![server.monitor().parse().unwrap()], None);
+    let wanted = [
+        WantedSubject::Broadcast(DISCOVERY.to_owned()),
+        WantedSubject::Service(SERVICE.to_owned()),
+    ];
+
+    let found = subscribers(&monitors, &connection.id, &wanted).await.unwrap();
+
+    let [discovery, service] = &found[0].connections[..] else { panic!("{found:?}") };
+    assert_eq!((discovery.len(), service.len()), (1, 1));
+    assert_ne!(discovery, service);
+}
+
 #[tokio::test]
 async fn subscribers_are_exact_and_unknown_beside_an_imported_service() {
-    const DISCOVERY: &str = "mcollective.broadcast.agent.discovery";
     let import = "imports: [{service: {account: OTHER, subject: 'mcollective.broadcast.agent.>'}}]";
     for imports in ["", import] {
         let server = NatsServer::start(&format!(
@@ -172,14 +216,8 @@ async fn subscribers_are_exact_and_unknown_beside_an_imported_service() {
             |found: &Subscriber<'_>| found.connection.filter(|_| found.subjects == [DISCOVERY]);
         monitors.read(|found| read.extend(of_node(found))).await;
 
-        let found = loop {
-            let found =
-                monitors.subscribers([connection.id.clone()].into(), &[DISCOVERY.to_owned()]).await;
-            // The time limit for this query is short.
-            if !found.as_ref().is_err_and(|why| why.contains("took too long")) {
-                break found;
-            }
-        };
+        let wanted = [WantedSubject::Broadcast(DISCOVERY.to_owned())];
+        let found = subscribers(&monitors, &connection.id, &wanted).await;
 
         if imports.is_empty() {
             assert_eq!((read.len(), &found.unwrap()[0].connections), (1, &vec![read.clone()]));

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::{Settings, Setup, Use};
+use antiphon_admin::{Report, Settings, Setup, Use};
 use antiphon_core::Alarm;
 use antiphon_identity::{Lifetime, puppet_ca::GATEWAY_SUFFIX};
 
@@ -199,7 +199,7 @@ fn each(
     outcome.lacking(coverage::unread_servers(evidence)).independent()
 }
 
-fn at(server: &ServerFacts) -> String {
+pub(super) fn at(server: &ServerFacts) -> String {
     let ServerFacts { name, url, region, .. } = server;
     let name = if name.is_empty() { url } else { name };
     format!("server {name} of region {region}")
@@ -449,13 +449,15 @@ fn identities(evidence: &Evidence) -> Outcome {
         .independent()
 }
 
+/// Returns true if a gateway reads its region's monitoring ports, and has had the time for that.
+pub(super) fn should_have_read(Report { core, .. }: &Report) -> bool {
+    let interest = &core.interest;
+    // Without a broker connection nothing can be read, and BROK-001 reports that.
+    interest.monitors && interest.reads && core.broker.up && core.broker.since > FIRST_READING
+}
+
 fn interest(evidence: &Evidence) -> Outcome {
-    let readers = evidence.reports().filter(|report| {
-        let (core, interest) = (&report.core, &report.core.interest);
-        // Without a broker connection nothing can be read, and BROK-001 reports that.
-        interest.monitors && interest.reads && core.broker.up && core.broker.since > FIRST_READING
-    });
-    let readers: Vec<_> = readers.collect();
+    let readers: Vec<_> = evidence.reports().filter(|report| should_have_read(report)).collect();
     if readers.is_empty() {
         let begins = evidence.reports().any(|report| report.core.interest.monitors);
         return Outcome::unknown(if begins {

@@ -54,6 +54,8 @@ const CAUSES_FIRST: &[&str] = &[
     "BROK-014",
     "RUNT-008",
     "RUNT-009",
+    // Many faults also make searches wait.
+    "BROK-045",
 ];
 
 /// Returns the answers with findings: the most severe first, and among equals the causes first.

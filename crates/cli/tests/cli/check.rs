@@ -37,9 +37,13 @@ const UNPROVEN: &str = "E2E-003";
 
 /// Checks that cannot fail without a second one. Three regions in a line have no alternative route.
 /// Gateways that are two
-/// releases apart also run different releases.
-const ALSO: [(&str, &str); 3] =
-    [("ROUTE-005", "ROUTE-003"), ("ROUTE-003", "ROUTE-005"), ("VERS-002", "VERS-001")];
+/// releases apart also run different releases. Searches wait while a server is not read.
+const ALSO: [(&str, &str); 4] = [
+    ("ROUTE-005", "ROUTE-003"),
+    ("ROUTE-003", "ROUTE-005"),
+    ("VERS-002", "VERS-001"),
+    ("BROK-022", "BROK-045"),
+];
 
 /// Returns the answer of the check with this code.
 fn answer_of<'a>(answers: &'a [Answer], code: &str) -> &'a Answer {

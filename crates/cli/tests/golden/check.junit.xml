@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="159" failures="4" errors="0" skipped="131">
+<testsuites name="antiphon check" tests="160" failures="4" errors="0" skipped="132">
   <testsuite name="identity" tests="26" failures="0" errors="0" skipped="26">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
@@ -73,7 +73,7 @@
     <testcase classname="antiphon.check.routing" name="ROUTE-006 Queues are far from their limit"><skipped message="not checked at us-2, which did not answer (the rest: 0 B wait)"/></testcase>
     <testcase classname="antiphon.check.routing" name="ROUTE-007 At least two regions export every collective"><system-out>1 collective</system-out></testcase>
   </testsuite>
-  <testsuite name="broker" tests="30" failures="0" errors="0" skipped="18">
+  <testsuite name="broker" tests="31" failures="0" errors="0" skipped="19">
     <testcase classname="antiphon.check.broker" name="BROK-001 Every gateway is connected to its broker"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-002 No broker connection was lost in the last ten minutes"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-003 All brokers take payloads of the same size"><skipped message="not checked at us-2, which did not answer (the rest: 1 MiB)"/></testcase>
@@ -104,6 +104,7 @@
     <testcase classname="antiphon.check.broker" name="BROK-022 The lists of nodes are complete and current"><system-out>3 regions</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-023 Servers use renewed certificates"><system-out>the first expires in 60 days</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-025 Questions about services cost the brokers little"><skipped message="not checked at us-2, which did not answer (the rest: at 5 gateways)"/></testcase>
+    <testcase classname="antiphon.check.broker" name="BROK-045 Searches can end with the last reply"><skipped message="not checked at us-2, which did not answer (the rest: nothing lasting delays them)"/></testcase>
   </testsuite>
   <testsuite name="policy" tests="26" failures="0" errors="0" skipped="24">
     <testcase classname="antiphon.check.policy" name="POLI-001 Every region exports a collective"><system-out>3 regions</system-out></testcase>

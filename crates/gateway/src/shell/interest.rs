@@ -10,7 +10,7 @@ mod splits;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use antiphon_admin::ServiceQuestions;
+use antiphon_admin::{DelayedSearches, ServiceQuestions};
 use antiphon_broker::{Monitors, ServerInfo};
 use antiphon_core::{Config, Event, InterestAnswer, QuestionId};
 use antiphon_wire::reach::Scope;
@@ -21,7 +21,7 @@ use tokio::{
 };
 
 use self::{
-    attendance::check_attendance,
+    attendance::{Failures, check_attendance},
     events::Confirmations,
     lister::Lister,
     room::follow_room,
@@ -50,6 +50,7 @@ pub(crate) struct InterestOut {
     reads: mpsc::Sender<WantedSubscriptions>,
     questions: mpsc::Sender<(QuestionId, String)>,
     checks: mpsc::Sender<(QuestionId, Scope)>,
+    failed_checks: watch::Receiver<Failures>,
     streams: watch::Receiver<Option<BTreeSet<String>>>,
     log: Arc<QuestionLog>,
     /// When a host last announced its start.
@@ -66,6 +67,7 @@ pub(crate) struct Reader {
     reads: mpsc::Receiver<WantedSubscriptions>,
     questions: mpsc::Receiver<(QuestionId, String)>,
     checks: mpsc::Receiver<(QuestionId, Scope)>,
+    failed_checks: watch::Sender<Failures>,
     nodes: Arc<Nodes>,
     facts: mpsc::Sender<Event>,
     streams: watch::Sender<Option<BTreeSet<String>>>,
@@ -84,6 +86,7 @@ pub(crate) fn interest(
     let (questions, question_orders) = mpsc::channel(QUESTIONS_MAX);
     // The core orders one check at a time.
     let (checks, check_orders) = mpsc::channel(1);
+    let (failures, failed_checks) = watch::channel(Failures::default());
     let (facts, events) = mpsc::channel(QUESTIONS_MAX);
     let monitors = Arc::new(monitors);
     let (found_streams, streams) = watch::channel(None);
@@ -104,6 +107,7 @@ pub(crate) fn interest(
         reads: read_orders,
         questions: question_orders,
         checks: check_orders,
+        failed_checks: failures,
         nodes,
         streams: found_streams,
         facts,
@@ -115,6 +119,7 @@ pub(crate) fn interest(
         reads,
         questions,
         checks,
+        failed_checks,
         streams,
         log,
         started,
@@ -155,6 +160,11 @@ impl InterestOut {
     /// Returns the number of servers that no gateway reads, if this one leaves some to its siblings.
     pub(crate) fn unread_servers(&self) -> Option<u64> {
         self.lister.unread_servers()
+    }
+
+    /// Returns the reason why the latest searches could not end early, if it has lasted.
+    pub(crate) fn delayed_searches(&self) -> Option<DelayedSearches> {
+        self.failed_checks.borrow().lasting(Instant::now())
     }
 
     pub(crate) fn monitors(&self) -> Arc<Monitors> {
@@ -214,6 +224,7 @@ impl Reader {
             reads,
             mut questions,
             checks,
+            failed_checks,
             nodes,
             facts,
             streams,
@@ -249,7 +260,7 @@ impl Reader {
             () = follow_streams(&monitors, &streams) => {}
             () = follow_splits(&monitors, &published, &facts) => {}
             () = lister.follow_list(&facts) => {}
-            () = check_attendance(&monitors, &nodes, checks, &facts) => {}
+            () = check_attendance(&monitors, &nodes, checks, &failed_checks, &facts) => {}
             () = follow_room(&monitors, &room) => {}
             () = follow_starts(&monitors, starts, duty, &facts) => {}
         }

@@ -198,6 +198,8 @@ impl Shell {
         let mut facts = self.state.troubles.facts();
         facts.recent_units = Some(self.state.recent_units.counts(&self.core));
         facts.connection_limit = self.broker.stats.connection_limit();
+        facts.delayed_searches =
+            self.interest.as_ref().and_then(super::InterestOut::delayed_searches);
         facts.one_way = self.state.one_way.facts();
         facts.outdated = self.state.troubles.still_outdated(self.clock.now().mono);
         facts.refusals.extend(self.state.troubles.unadmitted.facts(self.clock.now().mono));

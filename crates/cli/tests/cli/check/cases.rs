@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use antiphon_admin::{
-    AuditFacts, AuditProblem, AuthorityFacts, BucketStatus, CallerFacts, DialFacts, EnrolmentFacts,
-    EnrolmentTrouble, OwnCertificate, RefusalFacts, Report, Use, VouchedFacts,
+    AuditFacts, AuditProblem, AuthorityFacts, BucketStatus, CallerFacts, DelayedSearches,
+    DialFacts, EnrolmentFacts, EnrolmentTrouble, OwnCertificate, RefusalFacts, Report, Use,
+    VouchedFacts,
 };
 use antiphon_cli::check::{
     Evidence,
@@ -586,6 +587,15 @@ fn broker() -> Vec<(&'static str, Break)> {
         ("BROK-022", |evidence| {
             let interest = &mut first(evidence).core.interest;
             (interest.complete, interest.problem) = (false, "took too long".to_owned());
+        }),
+        ("BROK-045", |evidence| {
+            server(evidence).search_hindrance = Some("has a leaf connection".to_owned());
+        }),
+        ("BROK-045", |evidence| first(evidence).core.interest.monitors = false),
+        ("BROK-045", |evidence| {
+            let reason = "http://localhost:8222 may pass discoveries on".to_owned();
+            let delayed = DelayedSearches { age: Duration::from_secs(90), reason };
+            first(evidence).daemon.troubles.delayed_searches = Some(delayed);
         }),
         ("BROK-021", |evidence| {
             let mut other = evidence.servers[0].clone();

@@ -183,3 +183,24 @@ fn closed_readers_are_advice_even_without_monitors() {
     assert_eq!(check::exit(&check::run(&evidence), true), Exit::Good);
     assert!(short(evidence, Setup::Manual).contains("BROK-018 warning"));
 }
+
+#[test]
+fn each_cause_of_waiting_searches_is_advice_and_is_named_once() {
+    let mut evidence = good::evidence();
+    evidence.servers[0].search_hindrance = Some("has a leaf connection".to_owned());
+    let (age, reason) = (std::time::Duration::ZERO, "a consequence".to_owned());
+    for asked in &mut evidence.asked {
+        let report = &mut asked.report;
+        report.daemon.unread_servers = (report.core.region.as_str() == "us").then_some(1);
+        if report.core.region.as_str() != "eu" {
+            let delayed = antiphon_admin::DelayedSearches { age, reason: reason.clone() };
+            report.daemon.troubles.delayed_searches = Some(delayed);
+        }
+    }
+
+    assert_eq!(check::exit(&check::run(&evidence), true), antiphon_cli::Exit::Good);
+    let text = short(evidence, Setup::Manual);
+    assert!(text.contains("server nats-ap of region ap has a leaf connection"), "{text}");
+    assert!(text.contains("monitoring endpoint of 1 server in region us"), "{text}");
+    assert!(!text.contains(&reason), "{text}");
+}

@@ -93,6 +93,7 @@ impl Troubles {
             clock: self.clock,
             broker: self.broker.clone(),
             connection_limit: None,
+            delayed_searches: None,
             lagged: self.lagged,
             are_pings_denied: self.are_pings_denied,
         }
