@@ -54,6 +54,12 @@ pub fn scenario_with_searches(seed: u64, shape: &Shape) -> Scenario {
     draw::scenario(seed, shape, features)
 }
 
+/// Returns the scenario for a seed with sites that leave and return while clients search.
+pub fn scenario_with_shops(seed: u64, shape: &Shape) -> Scenario {
+    let features = Features { list: false, halts: false, spokes: true, searches: Searches::Shops };
+    draw::scenario(seed, shape, features)
+}
+
 /// Runs the scenario for a seed.
 #[must_use]
 pub fn try_seed(seed: u64, shape: &Shape, make: Make) -> Outcome {

@@ -8,6 +8,7 @@ mod lines;
 mod list;
 mod rules;
 mod searches;
+mod shops;
 mod spokes;
 mod traffic;
 
@@ -130,7 +131,7 @@ pub(super) fn scenario(seed: u64, shape: &Shape, features: Features) -> Scenario
             spec.remote.extend(SERVICE.parse());
         }
     }
-    if features.searches == Searches::Named {
+    if matches!(features.searches, Searches::Named | Searches::Shops) {
         draw.named_fabric(&mut scenario);
     }
     if features.searches != Searches::None {
@@ -145,6 +146,9 @@ pub(super) fn scenario(seed: u64, shape: &Shape, features: Features) -> Scenario
                 draw.churn(&mut scenario);
             }
         }
+    }
+    if features.searches == Searches::Shops {
+        draw.open_and_close_shops(&mut scenario);
     }
     scenario
 }

@@ -26,6 +26,8 @@ pub(super) enum Searches {
     Plain,
     /// Clients search in a fabric whose regions name each other, as in the README.
     Named,
+    /// The same, and sites leave and return during the searches.
+    Shops,
 }
 
 impl Features {
@@ -41,11 +43,15 @@ impl Features {
         }
         let mut chance = Chance::new(seed, Concern::Features);
         let list = chance.happens(0.3);
-        Self {
-            list,
-            halts: chance.happens(0.55),
-            spokes: chance.happens(0.3),
-            searches: if !list && chance.happens(0.6) { Searches::Named } else { Searches::Plain },
-        }
+        let halts = chance.happens(0.55);
+        let spokes = chance.happens(0.3);
+        let searches = if list || !chance.happens(0.6) {
+            Searches::Plain
+        } else if spokes && chance.happens(0.4) {
+            Searches::Shops
+        } else {
+            Searches::Named
+        };
+        Self { list, halts, spokes, searches }
     }
 }

@@ -13,6 +13,7 @@ mod liar;
 mod list;
 mod mutant;
 mod searches;
+mod shops;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

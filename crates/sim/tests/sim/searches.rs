@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antiphon_sim::{FinishedSearch, Scenario, World, gateway, world_at};
+use antiphon_sim::{FinishedSearch, Scenario, SearchFilter, World, gateway, world_at};
 
 /// Returns a hub, another data centre and two sites, after a fault and the searches that follow it.
 fn after(fault: &str, hub_keys: &str) -> World {
@@ -46,6 +46,45 @@ fn metered_site_that_one_gateway_of_the_hub_hears_is_not_away() {
     let world = after("black_hole = ['hub-1', 'shop-b']", ", away = '3d'");
     for search in world.watch().searches() {
         assert!(search.judgement.missing().away.is_empty(), "{search:?}");
+    }
+}
+
+#[test]
+fn searches_of_each_data_centre_end_early_while_a_site_is_away_and_find_it_when_it_returns() {
+    let site = "nodes = 1, gateways = 1, peers = ['hub'], reach = 'siblings'";
+    let searches =
+        |from, filter| format!("{{ from = '{from}', search = '{filter}', every = '700ms' }}");
+    let text = format!(
+        "about = ''\nseeds = [1]\nrun_for = '75s'\ngateway.poll = '10s'\n\
+         regions.hub = {{ nodes = 1, spokes = ['shop-*'], away = '3d' }}\n\
+         regions.dc = {{ nodes = 1, gateways = 1 }}\n\
+         regions.shop-a = {{ {site} }}\nregions.shop-b = {{ {site} }}\n\
+         traffic = [{}, {}, {}]\n\
+         step = [{{ at = '25s', for = '25s', kill = ['shop-b'] }}]\n",
+        searches("hub", "all"),
+        searches("dc", "all"),
+        searches("hub", "pattern"),
+    );
+    let plan = Scenario::parse("shops", &text).unwrap().plan("shops", &text).unwrap();
+
+    let world = world_at(&plan, 1, gateway, Duration::from_secs(75));
+
+    assert_eq!(world.watch().violations(), []);
+    let began = |seconds: std::ops::Range<u64>| {
+        let searches = world.watch().searches().iter();
+        searches.filter(move |search| seconds.contains(&search.period.start.as_secs()))
+    };
+    let is_early =
+        |search: &FinishedSearch| search.period.end < search.period.start + Duration::from_secs(1);
+    assert!(!began(26..29).any(is_early), "a site that has just left is awaited");
+    assert!(began(35..50).count() > 60);
+    for search in began(35..50) {
+        assert_eq!(is_early(search), search.filter == SearchFilter::All, "{search:?}");
+    }
+    for search in began(35..75) {
+        let is_found = search.found.contains("n1.shop-b.example.net");
+        assert!(search.is_success() && is_found != search.names("shop-b"), "{search:?}");
+        assert!(is_found || search.period.start.as_secs() < 60, "{search:?}");
     }
 }
 

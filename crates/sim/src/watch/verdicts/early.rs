@@ -1,5 +1,6 @@
 //! The check of a search that ends before its timeout: it has found every node that got it, stayed
-//! connected, kept the searched agent, and would have answered in time.
+//! connected, kept the searched agent, and would have answered in time. A site that it names as away
+//! never gets it, however late.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +13,10 @@ use antiphon_wire::Identity;
 use super::{FinishedSearch, SEARCH_TIMEOUT};
 use crate::watch::{Invariant, Watch};
 
-/// The searches whose timeout may not have passed, by the number of their first ping.
+/// The time after its timeout for which a search is watched, because a stalled line may still deliver it.
+const WATCHED_FOR: Duration = Duration::from_secs(60);
+
+/// The recent searches, by the number of their first ping.
 #[derive(Debug, Default)]
 pub(super) struct EarlyEnds(BTreeMap<u64, Watched>);
 
@@ -33,7 +37,7 @@ enum State {
 impl Watch {
     pub(crate) fn search_began(&mut self, now: Duration, request: u64) {
         let searches = &mut self.verdicts.early_ends.0;
-        searches.retain(|_, search| now < search.timeout);
+        searches.retain(|_, search| now < search.timeout + WATCHED_FOR);
         let state = State::Running(BTreeSet::new());
         searches.insert(request, Watched { timeout: now + SEARCH_TIMEOUT, state });
     }
@@ -49,12 +53,11 @@ impl Watch {
         // A malicious region may conceal its nodes.
         let is_honest = !self.is_malicious(region) && !self.has_malicious_hub(region);
         let search = self.verdicts.early_ends.0.get_mut(&request);
-        let Some(search) = search.filter(|search| is_honest && now < search.timeout) else {
-            return;
-        };
+        let Some(search) = search.filter(|_| is_honest) else { return };
         match search.state {
             State::Running(ref mut answered) => drop(answered.insert(node.clone())),
-            State::Ended(index) => self.expect_found(now, index, node),
+            State::Ended(index) if now < search.timeout => self.expect_found(now, index, node),
+            State::Ended(index) => self.expect_not_away(now, index, region),
         }
     }
 
@@ -69,6 +72,18 @@ impl Watch {
             answered.iter().for_each(|node| self.expect_found(now, index, node));
         }
         Some(())
+    }
+
+    fn expect_not_away(&mut self, now: Duration, index: usize, region: &RegionId) {
+        let Some(search) = self.searches().get(index) else { return };
+        let away = search.judgement.missing().away;
+        if away.iter().any(|site| site.region == region.as_str())
+            && self.first_ping(search).is_some()
+        {
+            let what =
+                format!("{} ends early without site {region}, which gets it", search.describe());
+            self.violated(now, Invariant::Verdict, what);
+        }
     }
 
     fn expect_found(&mut self, now: Duration, index: usize, node: &Identity) {
