@@ -15,10 +15,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from fleet import BROKERS, LINKS, MONITORS, Fleet, Layout, connect
+from fleet import BROKERS, HUB, LINKS, MONITORS, Fleet, Layout, connect
 from lines.choria import BROADCAST, Call, Nats, compact, echoed, transport_end, transport_start
 from lines.site import Failure, Programs
 from reach import Ended, User
+from sites import SITE, SPOKES
 
 # The first port of the routes between servers, and of the relays that delay links.
 ROUTES, RELAYS = 22_000, 26_000
@@ -26,6 +27,8 @@ ROUTES, RELAYS = 22_000, 26_000
 PORTS_PER_FABRIC = 100
 # The seconds in which a fabric must have started, and its lists must have followed a change.
 SETTLING = 180
+# The seconds for which a search still waits for a site that has left.
+HOLD = 5
 DELAY = Path(__file__).resolve().with_name("delay.py")
 CHORIA_USER = "bob.mcollective"
 PONG = compact({"action": "ping", "statuscode": 0, "statusmsg": "OK", "data": {"pong": 0}})
@@ -47,11 +50,14 @@ class Setup:
     options: str = ""
     # The fate of the last node: "off", "silent", or none.
     fault: str = ""
+    # The number of the last regions that are away. If there are any, the first is a hub, and the others its sites.
+    away: int = 0
 
 
 SETUPS = [
     Setup("three regions of 10 nodes, one node off", fault="off"),
     Setup("two regions of 200 nodes, 80 ms apart; one has three servers", (1, 3), (200, 200), round_trip=0.08),
+    Setup("a hub and 20 sites of 2 nodes, 5 sites away", (1,) * 21, (2,) * 21, away=5),
     Setup("three regions, a filter", options="-F kernel=Linux"),
     Setup("three regions, one node silent", fault="silent"),
     Setup("50,000 nodes on one server", (1, 1), (0, 50_000), shared=500, options="--discovery-timeout 5 --timeout 60"),
@@ -152,8 +158,15 @@ listen = "127.0.0.1:{LINKS + index}"
 advertise = "127.0.0.1:{dialled + index}"
 seeds = ["127.0.0.1:{dialled + self.first}"]
 tls = {{ certificate = "{name}.pem", key = "key.pem", ca = "ca.pem" }}
+{self.role_of(region)}
 """)
         self.start_gateway(name)
+
+    def role_of(self, region: str) -> str:
+        """Returns the last lines of a gateway's file."""
+        if not self.setup.away:
+            return ""
+        return f'{SPOKES}away = "3d"' if region == HUB else SITE
 
     async def settle(self, user: User) -> None:
         """Waits until the lists have all nodes, and then brings about the fault."""
@@ -166,6 +179,14 @@ tls = {{ certificate = "{name}.pem", key = "key.pem", ca = "ca.pem" }}
         if self.setup.fault == "off":
             self.tasks.pop().cancel()
             await until(user, lambda ended: "(not connected)" in ended.output)
+        if self.setup.away:
+            await self.close_sites(user)
+
+    async def close_sites(self, user: User) -> None:
+        for name in list(self.gateways)[-self.setup.away :]:
+            self.kill_gateway(name)
+        await until(user, lambda ended: f"{self.setup.away} sites away" in ended.output)
+        await asyncio.sleep(HOLD)
 
     def stop(self) -> None:
         super().stop()
@@ -174,7 +195,8 @@ tls = {{ certificate = "{name}.pem", key = "key.pem", ca = "ca.pem" }}
             relay.wait()
 
     def answering(self) -> int:
-        return sum(self.setup.nodes) - bool(self.setup.fault)
+        reached = self.setup.nodes[: len(self.setup.nodes) - self.setup.away]
+        return sum(reached) - bool(self.setup.fault)
 
 
 async def until(user: User, holds: Callable[[Ended], bool]) -> None:
@@ -246,8 +268,9 @@ async def measure_row(setup: Setup, programs: list[Programs], choria: Path | Non
     return f"| {setup.title} | {ours:.3f} | {previous:.3f} | {ours / previous:.2f} | {theirs} |"
 
 
-async def measure_end(programs: Programs, previous: Path, choria: Path | None, rounds: int) -> None:
+async def measure_end(programs: Programs, previous: Path, choria: Path | None, rounds: int, title: str) -> None:
+    """Prints the rows whose titles contain this text."""
     print("| `req rpcutil ping`, seconds | this program | the previous one | ratio | Choria's client |")
     print("|---|--:|--:|--:|--:|")
-    for setup in SETUPS:
+    for setup in (setup for setup in SETUPS if title in setup.title):
         print(await measure_row(setup, [programs, replace(programs, antiphon=previous)], choria, rounds), flush=True)

@@ -129,6 +129,7 @@ def main() -> None:
     parser.add_argument("--previous", type=Path, help="the program of the previous release, for end")
     parser.add_argument("--choria", type=Path, help="the program from tests/choria, for end")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, metavar="PART", help=", ".join(PARTS))
+    parser.add_argument("--row", default="", metavar="TEXT", help="only the rows of end whose titles contain this")
     parser.add_argument("--nodes", type=int, default=50_000, help="the nodes of names")
     parser.add_argument("--timeout", type=int, default=5, help="the seconds in which they must have answered")
     parser.add_argument("--sites", type=int, default=50, help="the sites of the hub")
@@ -147,7 +148,7 @@ def main() -> None:
             asyncio.run(measure_sites(programs, arguments))
         if "end" in arguments.only:
             choria = arguments.choria and arguments.choria.resolve()
-            asyncio.run(measure_end(programs, arguments.previous.resolve(), choria, arguments.rounds))
+            asyncio.run(measure_end(programs, arguments.previous.resolve(), choria, arguments.rounds, arguments.row))
     except Failure as failure:
         sys.exit(str(failure))
 
