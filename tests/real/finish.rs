@@ -6,6 +6,7 @@ mod grouped;
 mod missed;
 mod named;
 mod signals;
+mod undo;
 
 use std::{
     collections::BTreeMap, fs, os::unix::fs::PermissionsExt as _, path::Path, time::Duration,

@@ -91,7 +91,7 @@ async fn planned_from_sources(fabric: &Fabric) {
     let (output, said) = run(folder, "playbook plan sources.yaml --lab lab -o json").await;
 
     assert!(output.status.success(), "{said}");
-    assert!(said.contains("ignored nodes that do not answer: gone.example.net"), "{said}");
+    assert!(said.contains("skipped nodes that do not reply: gone.example.net"), "{said}");
     let plan: Value = serde_json::from_slice(&output.stdout).unwrap();
     let nodes = plan["steps"].as_array().unwrap().iter().map(|step| {
         let regions = step["nodes"].as_object().unwrap().values();

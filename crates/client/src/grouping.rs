@@ -41,6 +41,8 @@ pub(crate) enum Status<'a> {
     FailedEarlier(&'a str),
     /// The node has not run a task, for this reason.
     NotRun(&'a str),
+    /// The node has refused or failed to report the state of a task, with this message.
+    Unreported(&'a str),
     Silent,
     Missed,
     /// The node is offline, and may not match the filter.

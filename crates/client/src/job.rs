@@ -10,6 +10,7 @@ mod error;
 mod file;
 mod folder;
 mod header;
+mod holder;
 mod labels;
 mod name;
 mod nodes;
@@ -21,6 +22,7 @@ mod scope;
 mod selection;
 mod state;
 mod summary;
+mod undos;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -35,10 +37,11 @@ pub(crate) use file::{Access, Content};
 pub(crate) use folder::{Folder, has_chosen_name, is_stored};
 use header::Header;
 pub(crate) use header::{Definition, Inputs};
+pub(crate) use holder::Locks;
 pub(crate) use name::JobName;
 pub(crate) use open::{JobSettings, Work};
 use progress::is_askable;
-pub(crate) use progress::{Progress, Search, Standing};
+pub(crate) use progress::{Progress, Search, Standing, UNDONE_MESSAGE};
 pub(crate) use record::NeededList;
 use record::{Label, NODES_MAX, Names, Record};
 use results::Unsaved;
@@ -48,6 +51,7 @@ pub(crate) use selection::{FabricMarks, Selection};
 pub use state::NodeCounts;
 pub(crate) use state::{Reason, State};
 pub use summary::{JobSummary, OpenRegion};
+pub(crate) use undos::{NotUndone, Review};
 
 use crate::missed::Missed;
 
@@ -73,6 +77,8 @@ pub(crate) struct Job {
     current: BTreeSet<Identity>,
     acting: Acting,
     brakes: Brakes,
+    /// True if a node has refused or failed to report the state of an earlier task to this command.
+    has_unreported_task: bool,
 }
 
 /// The way in which a command has come to its job.
@@ -101,7 +107,7 @@ impl Job {
 
     /// Returns true if the job has a name, so that cron may repeat its line: with `--job`, or with `--except`
     /// and the file of such a job. Only then do the failures of earlier runs stop a later one.
-    fn is_repeated_blindly(&self) -> bool {
+    pub(crate) fn has_name(&self) -> bool {
         self.is_named() || self.path().is_some_and(has_chosen_name)
     }
 
@@ -112,6 +118,10 @@ impl Job {
 
     pub(crate) fn definition(&self) -> Option<&Definition> {
         self.header.as_ref()?.definition()
+    }
+
+    pub(crate) fn is_playbook(&self) -> bool {
+        self.header.as_ref().is_some_and(Header::is_playbook)
     }
 
     pub(crate) fn progress(&self) -> &Progress {

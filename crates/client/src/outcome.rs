@@ -10,9 +10,9 @@
 //!   answered, a region has no list, or the job of `--except` still waits for a node.
 //!
 //! It exits with **2** (`Exit::Problem`) if a node has failed or is silent, a region or a source of nodes is
-//! missing, or failures have stopped it. With `--job`, the nodes of all runs count, and so does a run that
-//! has ended before it had asked all that it had chosen. It exits with **3** if no node has answered and no
-//! region is missing, unless a named job remains.
+//! missing, or failures have stopped it. With `--job` or the file of a named job, the nodes of all runs
+//! count. With `--job`, so does a run that has ended before it had asked all that it had chosen. It exits
+//! with **3** if no node has answered and no region is missing, unless a named job remains.
 
 mod lines;
 mod steps;
@@ -20,7 +20,7 @@ mod verdict;
 
 use antiphon_errors::Exit;
 
-pub(crate) use steps::steps;
+pub(crate) use steps::{end_of_hold, steps, undos};
 pub use verdict::Verdict;
 
 use crate::job::{Job, Kind, Standing, State};
@@ -117,7 +117,7 @@ fn exit_with_named_job(job_run: &JobRun<'_>, ending: &Ending<'_>) -> Exit {
 
 fn exit_without_named_job(ending: &Ending<'_>) -> Exit {
     // Nodes that were not asked might have answered.
-    if ending.is_stopped() {
+    if ending.is_stopped() || ending.continues_troubled_job() {
         return Exit::Problem;
     }
     match ending.nodes {
@@ -148,6 +148,12 @@ impl Ending<'_> {
             || (progress.hold.is_some() && !progress.is_finished())
     }
 
+    /// Returns true if the command works on the file of a named job, which needs a person's decision.
+    fn continues_troubled_job(&self) -> bool {
+        let JobUse::Run(JobRun { job, .. }) = &self.job else { return false };
+        job.has_name() && job.progress().standing() == Standing::Troubled
+    }
+
     /// Returns true if a source of nodes is silent, or a region is missing that the user does not accept.
     fn lacks_region_or_source(&self) -> bool {
         self.shortfall.lacks_required_region() || !self.shortfall.silent_sources.is_empty()
@@ -160,9 +166,11 @@ impl Ending<'_> {
         // A playbook may tolerate failures in its own run, but a later run must not hide them.
         let is_playbook = matches!(&self.job, JobUse::Run(job_run) if job_run.run.is_playbook);
         has(State::Silent)
+            || job.has_unreported_task()
             || (is_playbook
                 && job.kind() == Kind::Continued
-                && (has(State::Failed) || has(State::Passed)))
+                && ([State::Failed, State::Undone, State::Passed].into_iter().any(has)
+                    || job.progress().done_but_not_undone() > 0))
     }
 
     /// Returns true if the command has `--strict`, and a known node was missed or may have been.

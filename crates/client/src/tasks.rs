@@ -30,6 +30,7 @@ pub use antiphon_puppet::{
 };
 pub use follow::{follow, look};
 pub use id::{TaskId, TaskIdError};
+pub(crate) use outcome::UNREPORTED;
 pub use outcome::{Outcome, State};
 pub use request::{LimitError, Run};
 pub(crate) use run::secrets;

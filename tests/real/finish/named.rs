@@ -124,5 +124,5 @@ async fn failed_playbook_is_retried_only_where_it_has_not_succeeded() {
     assert_eq!((&report["regions"]["eu"], &report["job"]["finished"]), (&1.into(), &true.into()));
 
     fleet.playbook("install", "{}", "eu", &steps.replace("nginx", "apache"));
-    assert!(fleet.expect(&line, 64).await.err.contains("other inputs or steps"));
+    assert!(fleet.expect(&line, 64).await.err.contains("different inputs or steps"));
 }

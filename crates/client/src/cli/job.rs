@@ -62,7 +62,8 @@ pub(super) async fn open(
     exceptions.check_selections(&work)?;
     let job = match (&settings.name, exceptions.stored) {
         (Some(_), Some(path)) => {
-            let problem = format!("{} is the file of a job, but {JOB} names one", path.display());
+            let problem =
+                format!("{} is a job's file, which cannot be combined with {JOB}", path.display());
             return Err(CommandError::Option { option: EXCEPT, problem });
         }
         (Some(name), None) => {
@@ -72,7 +73,7 @@ pub(super) async fn open(
             let (job, has_other_inputs) = Job::continued(path, &work, access, settings)?;
             if has_other_inputs {
                 session.console
-                    .warn(&format!("{EXCEPT} {}: the job began with other inputs; check that this is the right file", path.display()));
+                    .warn(&format!("{EXCEPT} {}: the job was created with different inputs; check that this is the right file", path.display()));
             }
             job
         }
@@ -206,8 +207,8 @@ fn check_entries(
     };
     let Some((entry, node)) = slips.first_key_value() else { return Ok(unmatched) };
     let problem = format!(
-        "the list of an earlier run had {entry}, which matches no node, but resembles {node}; give that \
-         list again, with the exact name"
+        "the list of an earlier run had {entry}, which matches no node, but resembles {node}; correct \
+         the name, and pass that list again"
     );
     Err(CommandError::Option { option: EXCEPT, problem })
 }
@@ -234,7 +235,7 @@ impl LeftOut {
             text.push_str("; no node is left to ask");
         }
         if !self.unmatched.is_empty() {
-            text.push_str(&format!("; listed, but not among them: {}", self.unmatched));
+            text.push_str(&format!("; these listed names match none of them: {}", self.unmatched));
         }
         session.console.say(&text);
     }

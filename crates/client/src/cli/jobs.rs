@@ -16,12 +16,14 @@ use document::ListedJob;
 pub use document::{JobDocument, JobsDocument};
 pub use retry::{RetryArgs, RetryNodesArgs};
 
-use super::playbook::holds_nodes;
+use super::playbook::{holds_nodes, review_content, review_job};
 use super::{CommandError, FormatArgs, Verdict, conclude};
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::job::{Folder, Job, JobName, State};
+use crate::job::{Content, Folder, Job, JobError, JobName, Locks, State};
 use crate::one_line;
+use crate::outcome::{end_of_hold, undos};
+use crate::playbook::Store;
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a message.
@@ -48,12 +50,12 @@ pub enum JobsCommand {
     /// The same as [`Self::RetryNodes`] without names. The command line gives only that variant.
     #[command(skip)]
     Retry(RetryArgs),
-    /// Let the next run ask failed, silent or named nodes once more; without names, also end a hold
+    /// Let the next run repeat the action on failed, silent or named nodes; without names, also end a hold
     #[command(name = "retry")]
     RetryNodes(RetryNodesArgs),
     /// Let a job finish without some nodes, or without a region
     Dismiss(DismissArgs),
-    /// Remove a job, so that its command line would begin it again
+    /// Remove a job; running its command again would then repeat the action on all nodes
     Forget(JobArgs),
 }
 
@@ -85,8 +87,8 @@ impl JobsArgs {
     ) -> Result<Verdict, CommandError> {
         let folder = Folder::of(environment)?;
         match &self.command {
-            None => return list(&folder, self.format, console),
-            Some(JobsCommand::Show(args)) => args.show(&folder, console)?,
+            None => return list(&folder, self.format, console, environment),
+            Some(JobsCommand::Show(args)) => args.show(&folder, console, environment)?,
             Some(JobsCommand::Retry(args)) => args.retry(&[], &folder, console, environment)?,
             Some(JobsCommand::RetryNodes(RetryNodesArgs { retry, nodes })) => {
                 retry.retry(nodes, &folder, console, environment)?;
@@ -103,14 +105,17 @@ fn list(
     folder: &Folder,
     format: FormatArgs,
     console: &mut Console,
+    environment: &Environment,
 ) -> Result<Verdict, CommandError> {
+    let locks = Locks::read();
     let mut verdict = Verdict::Good;
     let mut jobs = Vec::new();
     for name in folder.names()? {
-        match folder.read(&name) {
-            Ok(content) => jobs.push(ListedJob::new(&folder.path(&name), &content)),
+        let file = folder.path(&name);
+        match read(folder, &name, environment) {
+            Ok(content) => jobs.push(ListedJob::new(&file, &content, locks.holder(&file))),
             // Another command has just evicted it.
-            Err(crate::JobError::Unknown { .. }) => {}
+            Err(JobError::Unknown { .. }) => {}
             Err(error) => {
                 console.warn(&one_line(&error));
                 verdict = Verdict::Partial;
@@ -126,15 +131,38 @@ fn list(
     Ok(verdict)
 }
 
+/// Reads a job, even if a command is using it.
+fn read(folder: &Folder, name: &JobName, environment: &Environment) -> Result<Content, JobError> {
+    let mut content = folder.read(name)?;
+    review_content(&mut content, environment);
+    Ok(content)
+}
+
+/// Opens and locks a job, to change it.
+fn open(folder: &Folder, name: &JobName, environment: &Environment) -> Result<Job, JobError> {
+    let mut job = Job::load_by_name(folder, name)?;
+    review_job(&mut job, environment)?;
+    Ok(job)
+}
+
 impl JobArgs {
-    fn show(&self, folder: &Folder, console: &mut Console) -> Result<(), CommandError> {
+    fn show(
+        &self,
+        folder: &Folder,
+        console: &mut Console,
+        environment: &Environment,
+    ) -> Result<(), CommandError> {
         let name: JobName = self.name.parse()?;
-        let content = folder.read(&name)?;
-        let file = folder.path(&name);
+        let content = read(folder, &name, environment)?;
+        let (file, progress) = (folder.path(&name), &content.progress);
+        let job = ListedJob::new(&file, &content, Locks::read().holder(&file));
         let text = if self.format.is_document() {
-            self.format.write(&JobDocument::new(&file, &content), 2)
+            self.format.write(&JobDocument::new(job, progress), 2)
         } else {
-            text::details(&ListedJob::new(&file, &content), &content.progress, console.style)
+            let store = Store::of(environment).ok();
+            let is_running = |run: &&str| store.iter().any(|store| store.folder(run).is_running());
+            let running = progress.runs.iter().map(String::as_str).find(is_running);
+            text::details(&job, progress, running, console.style)
         };
         Ok(console.print(&text)?)
     }
@@ -144,11 +172,15 @@ impl JobArgs {
         // A damaged job can be removed too.
         let content = folder.read(&name).ok();
         folder.forget(&name)?;
-        let effect =
-            if name.is_generated() { "" } else { "; its command line would now act again" };
+        let effect = if name.is_generated() {
+            ""
+        } else {
+            "; running its command again would repeat the action on all nodes"
+        };
         console.say(&format!("Job {name} is forgotten{effect}"));
         if self.format.is_document() {
-            let jobs = content.iter().map(|content| ListedJob::new(&folder.path(&name), content));
+            let jobs =
+                content.iter().map(|content| ListedJob::new(&folder.path(&name), content, None));
             console.print(&self.format.write(&JobsDocument { jobs: jobs.collect() }, 2))?;
         }
         Ok(())
@@ -167,13 +199,13 @@ fn named_nodes(
     for name in names {
         let refuse = |reason| {
             let problem = format!(
-                "{name} {reason}; nothing has changed, and antiphon jobs show lists the full names"
+                "{name} {reason}, so nothing was changed; antiphon jobs show lists the nodes with their full names"
             );
             CommandError::Option { option, problem }
         };
         let node = name.parse().ok().filter(|node| job.progress().state(node).is_some());
         let node = node.ok_or_else(|| refuse("is not a node of the job"))?;
-        if job.progress().state(&node) == Some(State::Done) {
+        if job.progress().state(&node) == Some(State::Done) && !job.progress().is_open(&node) {
             return Err(refuse("is done"));
         }
         refusal(&node).map_or(Ok(()), |reason| Err(refuse(reason)))?;
@@ -191,8 +223,9 @@ fn end_interrupted_runs(
 ) -> Result<(), CommandError> {
     let runs = job.progress().runs.clone();
     if let Some(run) = runs.iter().find(|run| holds_nodes(run, environment)) {
-        let problem =
-            format!("the nodes belong to an interrupted run: antiphon playbook resume {run}");
+        let problem = format!(
+            "these nodes belong to an interrupted run; to continue it: antiphon playbook resume {run}"
+        );
         return Err(CommandError::Option { option, problem });
     }
     Ok(runs.into_iter().try_for_each(|run| job.abandon_run(run))?)
@@ -203,11 +236,15 @@ fn report_hold(job: &Job, was_held: bool, console: &mut Console) {
     let Some(summary) = job.summary().filter(|summary| was_held && !summary.finished) else {
         return;
     };
-    let name = &summary.name;
     console.say(&match summary.held_by {
-        Some(_) => format!("The job is still held. To end that: antiphon jobs retry {name}"),
-        None => "The job is no longer held, so its next run goes on with further nodes".to_owned(),
+        Some(_) => format!("The job is still held. {}", end_of_hold(&summary.name, job.progress())),
+        None => "The job is no longer held, so its next run continues the playbook".to_owned(),
     });
+}
+
+/// Reminds the user of the steps that are left to undo, because no retry or dismissal undoes them.
+fn report_undos(job: &Job, console: &mut Console) {
+    undos(job.progress()).iter().for_each(|line| console.warn(line));
 }
 
 /// Returns the first names of nodes, for a message.

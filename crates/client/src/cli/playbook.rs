@@ -24,7 +24,7 @@ use clap::{Args, Subcommand};
 
 pub use begin::RunPlaybookArgs;
 use error::PlaybookError;
-pub(super) use finish::holds_nodes;
+pub(super) use finish::{holds_nodes, review_content, review_job};
 pub use plan::{CheckArgs, PlanArgs, PlanDocument};
 pub use resume::{ResumeArgs, StopArgs, UndoArgs};
 pub use show::{ListRunsArgs, RunsDocument, ShowRunArgs};

@@ -24,16 +24,14 @@ impl Job {
     }
 
     /// Lets the job finish without these nodes.
-    pub(crate) fn dismiss(&mut self, nodes: Vec<Identity>) -> Result<(), JobError> {
-        let dismissed = State::LeftOut(Reason::Dismissed);
-        self.write(
-            self.progress.change(nodes, dismissed, |state| state.is_some_and(State::is_open)),
-        )
+    pub(crate) fn dismiss(&mut self, mut nodes: Vec<Identity>) -> Result<(), JobError> {
+        nodes.retain(|node| self.progress.is_open(node));
+        self.write(self.progress.change(nodes, State::LeftOut(Reason::Dismissed), |_| true))
     }
 
     /// Returns the nodes of a region that keep the job open.
     pub(crate) fn open_nodes_in(&self, region: &str) -> Vec<Identity> {
-        let open = self.progress.in_states(State::is_open);
+        let open = self.progress.open_nodes();
         open.filter(|node| self.progress.regions.of(node) == Some(region)).cloned().collect()
     }
 

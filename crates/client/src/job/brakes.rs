@@ -24,7 +24,7 @@ pub(super) struct Brakes {
 impl Job {
     pub(crate) fn set_stop_at(&mut self, stop_at: Option<Count>) {
         self.brakes.stop_at = stop_at;
-        self.brakes.ignored_failures = if self.is_repeated_blindly() { 0 } else { self.failures() };
+        self.brakes.ignored_failures = if self.has_name() { 0 } else { self.failures() };
         self.update_allowed_failures();
     }
 
@@ -34,7 +34,7 @@ impl Job {
         self.brakes.allowed_failures = match self.brakes.stop_at {
             None => return,
             Some(Count::Nodes(allowed)) => allowed,
-            Some(share) if self.is_repeated_blindly() => share.of(self.size()),
+            Some(share) if self.has_name() => share.of(self.size()),
             Some(share) => share.of(self.current.len()),
         };
     }
@@ -81,6 +81,8 @@ impl Job {
     /// Returns the number of nodes in trouble. A task that has outlasted `--timeout` counts like a silent
     /// node, because it may still fail.
     fn failures(&self) -> usize {
-        self.progress.count(|state| matches!(state, State::Failed | State::Silent | State::Running))
+        self.progress.count(|state| {
+            matches!(state, State::Failed | State::Undone | State::Silent | State::Running)
+        })
     }
 }

@@ -3,6 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::holder::Locks;
+
 /// The reason why a stored job cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -26,7 +28,7 @@ pub enum JobError {
         source: serde_json::Error,
     },
     /// The file of `--except` belongs to another action.
-    #[error("--except {}: it was stored by {stored:?}, not by {wanted:?}", path.display())]
+    #[error("--except {}: the file belongs to {stored:?}, but this command is {wanted:?}", path.display())]
     OtherAction {
         /// The file.
         path: PathBuf,
@@ -44,7 +46,7 @@ pub enum JobError {
         difference: String,
     },
     /// Another command is using the file.
-    #[error("{}: another command is using it; try again when that has ended", path.display())]
+    #[error("{}: another command is using it{}", path.display(), advice_on_holder(path))]
     InUse {
         /// The file.
         path: PathBuf,
@@ -67,7 +69,7 @@ pub enum JobError {
     },
     /// A text cannot be the name of a job.
     #[error(
-        "{name:?} is not the name of a job: expected a letter or digit, then these or - _ and ., at most {length_max} in all"
+        "{name:?} is not a valid job name: use at most {length_max} letters, digits, hyphens, underscores and dots, and start with a letter or digit"
     )]
     Name {
         /// The text.
@@ -85,7 +87,7 @@ pub enum JobError {
     },
     /// There is no room for a further named job.
     #[error(
-        "there are already {max} named jobs; remove some whose lines no longer run, and so cannot act again, with: antiphon jobs forget NAME"
+        "there are already {max} named jobs; remove old ones with antiphon jobs forget NAME, but first check that nothing runs their commands any more, because that would start them again"
     )]
     TooMany {
         /// The limit.
@@ -103,6 +105,17 @@ impl JobError {
     /// Returns true if the file does not exist.
     pub(super) fn is_absent(&self) -> bool {
         matches!(self, Self::File { source, .. } if source.kind() == io::ErrorKind::NotFound)
+    }
+}
+
+/// Returns the end of the message about a locked file. The process is looked up only now, because the
+/// released variant cannot gain a field. Its command line is not shown, because it may contain secrets.
+fn advice_on_holder(path: &Path) -> String {
+    match Locks::read().holder(path) {
+        Some(process) => format!(
+            " (process {process}); try again when it has ended, and if it waits for a task that hangs, stop it and add --timeout"
+        ),
+        None => "; try again when it has ended".to_owned(),
     }
 }
 

@@ -242,6 +242,7 @@ fn parse(file: impl Read) -> Result<(Content, u64), serde_json::Error> {
     if !has_record {
         return Err(serde_json::Error::custom("it ends before its first record"));
     }
+    progress.upgrade(&header);
     Ok((Content { header, progress }, (start + records.byte_offset()) as u64))
 }
 

@@ -70,6 +70,14 @@ impl Header {
         }
     }
 
+    pub(crate) fn is_playbook(&self) -> bool {
+        self.action().starts_with("playbook ")
+    }
+
+    pub(super) fn is_task(&self) -> bool {
+        self.action().starts_with("task ")
+    }
+
     pub(crate) fn definition(&self) -> Option<&Definition> {
         match self {
             Self::V1 { .. } => None,

@@ -28,6 +28,8 @@ pub(super) enum Past {
     NeverAsked,
     /// The node has not reported a result, and may act until the request expires.
     Unanswered,
+    /// The node has passed some steps of a playbook, which were not undone.
+    Partial,
     Answered,
 }
 
@@ -35,7 +37,8 @@ impl Nodes {
     pub(super) fn set(&mut self, name: &Identity, state: State) {
         let before = self.remove(name);
         let past = match (before, state) {
-            (_, State::Done | State::Failed | State::Passed) => Past::Answered,
+            (_, State::Done | State::Failed | State::Undone) => Past::Answered,
+            (_, State::Passed) => Past::Partial,
             (_, State::Running) | (Some(Node { state: State::Silent, .. }), State::LeftOut(_)) => {
                 Past::Unanswered
             }
@@ -92,9 +95,13 @@ impl Nodes {
         // Records store only states. To restore a node's `past`, first record a state that sets it.
         let earlier_states = self.nodes.iter().filter_map(|(name, node)| {
             let earlier = match (node.state, node.past) {
-                (State::Done | State::Failed | State::Passed | State::Running, _)
+                (
+                    State::Done | State::Failed | State::Undone | State::Passed | State::Running,
+                    _,
+                )
                 | (_, Past::NeverAsked) => return None,
                 (_, Past::Unanswered) => State::Running,
+                (_, Past::Partial) => State::Passed,
                 (_, Past::Answered) => State::Failed,
             };
             Some((name.clone(), earlier))

@@ -147,7 +147,7 @@ impl Job {
         {
             let file = folder.path(&other);
             return Err(differs(format!(
-                "it has other inputs; these are those of the unfinished job {other}, in {}",
+                "it was created with different inputs; yours match the unfinished job {other}, whose file is {}",
                 file.display()
             )));
         }
@@ -188,7 +188,7 @@ impl Job {
         let work = if is_cut { work } else { unlimited };
         if let Some(difference) = difference(job.header.as_ref(), work, settings) {
             let difference = format!(
-                "{difference}; repeat its command line, because a job with another name would make its nodes act again"
+                "{difference}; use its original command, because under a new name its nodes would run the action again"
             );
             return Err(JobError::Differs { option: format!("--job {name}"), difference });
         }
@@ -230,7 +230,9 @@ impl Job {
 /// Returns the reason why `--job` may not continue a job with this work.
 fn difference(header: Option<&Header>, work: &Work, settings: &JobSettings) -> Option<String> {
     let Some(stored) = header.and_then(Header::definition) else {
-        return Some("it is of 0.5.0, which stored no selection".to_owned());
+        return Some(
+            "it was created by 0.5.0, which did not store how nodes were selected".to_owned(),
+        );
     };
     if stored.action != work.action {
         return Some(format!("its action is {:?}, not {:?}", stored.action, work.action));
@@ -240,7 +242,7 @@ fn difference(header: Option<&Header>, work: &Work, settings: &JobSettings) -> O
         Relation::Compatible(difference) | Relation::Wider(difference) => return Some(difference),
     }
     if !header.is_some_and(|header| header.has_inputs(&work.inputs)) {
-        return Some("it has other inputs or steps, of which only a digest is stored".to_owned());
+        return Some("it was created with different inputs or steps, which cannot be shown because only their digest is stored".to_owned());
     }
     let other_lifetime = settings.lifetime.filter(|given| millis(*given) != stored.lifetime_ms)?;
     let [stored, given] = [stored.lifetime(), other_lifetime].map(humantime::format_duration);

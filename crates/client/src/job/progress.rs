@@ -3,18 +3,21 @@
 //! A decision returns [`Record`]s, which the caller stores and then applies.
 
 mod search;
+mod upgrade;
 
 use std::collections::BTreeSet;
 
 use antiphon_wire::Identity;
 
 pub(crate) use search::Search;
+pub(crate) use upgrade::UNDONE_MESSAGE;
 
 use super::labels::Labels;
 use super::nodes::{Nodes, Past};
 use super::record::{Hold, Names, NeededList, Record};
 use super::scope::Scope;
 use super::state::{NodeCounts, State};
+use super::undos::{Review, Undos};
 
 /// The sum of a job's records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,7 +29,7 @@ pub(crate) struct Progress {
     pub(crate) needed_lists: Vec<NeededList>,
     /// The reasons why nodes have failed or could not be asked, and the steps that passed nodes have got.
     pub(crate) messages: Labels,
-    /// The ids of the tasks whose results are not known.
+    /// The ids of the tasks that have failed, or whose results are not known.
     pub(crate) tasks: Labels,
     /// The regions of nodes that are not done, as far as they are known.
     pub(crate) regions: Labels,
@@ -41,6 +44,7 @@ pub(crate) struct Progress {
     pub(crate) requests_expire_ms: u64,
     /// The runs of a playbook that have not ended. Each holds some of the silent nodes.
     pub(crate) runs: BTreeSet<String>,
+    pub(crate) undos: Undos,
     pub(crate) finished_ms: Option<u64>,
     /// The numbers that an expired job has instead of its nodes.
     shrunk: Option<NodeCounts>,
@@ -53,17 +57,18 @@ pub(crate) enum Standing {
     Finished,
     /// Only nodes that were not asked, and open regions, remain.
     Waiting,
-    /// A node has failed or may have, or the job is held.
+    /// A node has failed or may have, or has a step left to undo, or the job is held.
     Troubled,
 }
 
 impl Progress {
     pub(super) fn apply(&mut self, record: &Record) {
-        self.finished_ms = None;
+        let finished_ms = self.finished_ms.take();
         let is_known = |node: &Identity| self.nodes.state(node.as_str()).is_some();
         match record {
             Record::Done(_)
             | Record::Failed(_)
+            | Record::Undone(_)
             | Record::Passed(_)
             | Record::Asked(_)
             | Record::Running(_)
@@ -112,16 +117,29 @@ impl Progress {
                 self.requests_expire_ms = self.requests_expire_ms.max(*at);
             }
             Record::RunBegun(run) => drop(self.runs.insert(run.clone())),
-            Record::RunEnded(run) => drop(self.runs.remove(run)),
+            Record::RunEnded(run) => {
+                self.runs.remove(run);
+                let troubled = self.count(|state| state.is_open() && !state.is_waiting());
+                self.undos.on_run_ended(run, troubled > 0 || self.hold.is_some());
+            }
+            Record::NotUndone(left) => {
+                self.undos.set(left);
+                self.finished_ms = finished_ms.filter(|_| self.is_finished());
+            }
             Record::FinishedMs(at) => self.finished_ms = Some(*at),
             Record::Shrunk(counts) => self.shrunk = Some(*counts),
         }
     }
 
+    /// Adds the facts of a review without storing them.
+    pub(crate) fn add_review(&mut self, review: Review) {
+        review.into_records().iter().for_each(|record| self.apply(record));
+    }
+
     /// Removes what belonged to the earlier state of a node.
     fn on_new_state(&mut self, node: &Identity, state: State) {
         self.messages.remove(node);
-        if state != State::Running {
+        if !matches!(state, State::Running | State::Failed) {
             self.tasks.remove(node);
         }
         // A failed node becomes missed only by a retry, and left out only by a dismissal or a list.
@@ -158,6 +176,7 @@ impl Progress {
         records.extend(self.dismissed_regions.iter().cloned().map(Record::RegionDismissed));
         records.extend(self.hold.clone().map(Record::Held));
         records.extend(self.runs.iter().cloned().map(Record::RunBegun));
+        records.extend(self.undos.records());
         records.extend(self.shrunk.map(Record::Shrunk));
         records.extend(self.finished_ms.map(Record::FinishedMs));
         records
@@ -214,6 +233,46 @@ impl Progress {
         self.nodes.past(node) == Past::Unanswered
     }
 
+    /// Returns the nodes on which the job has succeeded, and has left no step to undo.
+    #[allow(dead_code, reason = "for --from-job")]
+    pub(crate) fn succeeded(&self) -> impl Iterator<Item = &Identity> {
+        self.in_state(State::Done).filter(|node| !self.undos.contains(node))
+    }
+
+    /// Returns the nodes that the job may have changed without succeeding: those that are silent, running,
+    /// passed or not undone, even if they were retried or dismissed since.
+    #[allow(dead_code, reason = "for --from-job")]
+    pub(crate) fn may_have_changed(&self) -> impl Iterator<Item = &Identity> {
+        self.nodes.iter().map(|(node, _)| node).filter(|node| {
+            matches!(self.nodes.past(node), Past::Unanswered | Past::Partial)
+                || self.undos.contains(node)
+        })
+    }
+
+    /// Returns the nodes that have a step left to undo, whatever their state.
+    pub(crate) fn not_undone_nodes(&self) -> BTreeSet<&Identity> {
+        self.undos.open.iter().flat_map(|run| &run.nodes).collect()
+    }
+
+    /// Returns the number of nodes that keep the job open only because they have a step left to undo.
+    /// A retry does not undo a step whose effect it finds already in place.
+    pub(crate) fn done_but_not_undone(&self) -> usize {
+        let nodes = self.not_undone_nodes().into_iter();
+        nodes.filter(|node| self.state(node) == Some(State::Done)).count()
+    }
+
+    /// Returns true if a node keeps the job from being finished.
+    pub(crate) fn is_open(&self, node: &Identity) -> bool {
+        self.state(node).is_some_and(|state| {
+            state.is_open() || (state == State::Done && self.undos.contains(node))
+        })
+    }
+
+    /// Returns the nodes that keep the job from being finished.
+    pub(crate) fn open_nodes(&self) -> impl Iterator<Item = &Identity> {
+        self.nodes.iter().map(|(node, _)| node).filter(|node| self.is_open(node))
+    }
+
     /// Returns the nodes that a person wants to be asked once more.
     pub(crate) fn retried(&self) -> impl Iterator<Item = &Identity> {
         self.in_state(State::Missed).filter(|node| self.was_asked(node))
@@ -246,7 +305,8 @@ impl Progress {
 
     pub(crate) fn standing(&self) -> Standing {
         let NodeCounts { failed, silent, running, .. } = self.counts();
-        if failed + silent + running + self.count(|state| state == State::Passed) > 0 {
+        let passed = self.count(|state| state == State::Passed);
+        if failed + silent + running + passed + self.done_but_not_undone() > 0 {
             Standing::Troubled
         } else if !self.needs_search() {
             Standing::Finished

@@ -9,6 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::scope::Gap;
 use super::state::{NodeCounts, Reason, State};
+use super::undos::NotUndone;
 
 /// Limit on the nodes of a job. Beyond it, the job is refused.
 pub(super) const NODES_MAX: usize = 1_000_000;
@@ -19,6 +20,7 @@ pub(super) const NODES_MAX: usize = 1_000_000;
 pub(super) enum Record {
     Done(Names),
     Failed(Names),
+    Undone(Names),
     Passed(Names),
     /// Nodes that may get the request from now on.
     Asked(Names),
@@ -43,7 +45,7 @@ pub(super) enum Record {
     NeededLists(Vec<NeededList>),
     /// The reason why nodes have failed or could not be asked, or the steps that they have passed. It is untrusted text.
     Message(Label),
-    /// The id of the task that silent or running nodes have got.
+    /// The id of the task that silent, running or failed nodes have got.
     Task(Label),
     /// The region of nodes that are not done.
     Located(Label),
@@ -65,6 +67,8 @@ pub(super) enum Record {
     /// The run of a playbook that holds the nodes of the next record, until it ends.
     RunBegun(String),
     RunEnded(String),
+    /// The steps that an ended run has left behind. It replaces earlier records for that run.
+    NotUndone(NotUndone),
     /// The time at which the job was finished. It counts only as the last record.
     FinishedMs(u64),
     /// The numbers that replace the names of a finished job that has expired.
@@ -111,6 +115,7 @@ impl Record {
         match state {
             State::Done => Self::Done(names),
             State::Failed => Self::Failed(names),
+            State::Undone => Self::Undone(names),
             State::Passed => Self::Passed(names),
             State::Silent => Self::Asked(names),
             State::Running => Self::Running(names),
@@ -137,6 +142,7 @@ impl Record {
         let (state, Names(nodes)) = match self {
             Self::Done(names) => (State::Done, names),
             Self::Failed(names) => (State::Failed, names),
+            Self::Undone(names) => (State::Undone, names),
             Self::Passed(names) => (State::Passed, names),
             Self::Asked(names) => (State::Silent, names),
             Self::Running(names) => (State::Running, names),
@@ -163,6 +169,7 @@ impl Record {
             | Self::RequestsExpireMs(_)
             | Self::RunBegun(_)
             | Self::RunEnded(_)
+            | Self::NotUndone(_)
             | Self::FinishedMs(_)
             | Self::Shrunk(_) => return None,
         };

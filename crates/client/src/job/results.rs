@@ -6,7 +6,7 @@ use std::time::Duration;
 use antiphon_wire::{Identity, RequestId};
 
 use super::record::{Hold, Label, Names, Record};
-use super::{Job, JobError, State, is_askable, millis, now_ms};
+use super::{Job, JobError, Review, State, is_askable, millis, now_ms};
 use crate::text::{cut, message_line};
 
 /// Limit on the characters of a stored message. A longer one is cut.
@@ -139,6 +139,15 @@ impl Job {
         }
     }
 
+    /// Notes that a node has not reported the state of a task that an earlier command has started.
+    pub(crate) fn note_unreported_task(&mut self) {
+        self.has_unreported_task = true;
+    }
+
+    pub(crate) fn has_unreported_task(&self) -> bool {
+        self.has_unreported_task
+    }
+
     /// Marks all nodes of the command as asked, on behalf of the run of a playbook.
     pub(crate) fn reserve(&mut self, run: &str) -> Result<(), JobError> {
         let nodes = self.current.iter().cloned().collect();
@@ -169,13 +178,22 @@ impl Job {
             results.states.insert(node, state);
         }
         // The hold comes first, so that a crash cannot release the nodes without it.
-        let hold = failed
-            .filter(|_| self.is_repeated_blindly())
-            .map(|failed| Hold { run: run.to_owned(), failed });
+        let hold =
+            failed.filter(|_| self.has_name()).map(|failed| Hold { run: run.to_owned(), failed });
         let mut records = Vec::from_iter(hold.map(Record::Held));
         records.extend(results.records());
         records.push(Record::RunEnded(run.to_owned()));
         self.write(records)
+    }
+
+    /// Stores what the journals of the job's runs show. A finished job keeps its time.
+    pub(crate) fn add_review(&mut self, review: Review) -> Result<(), JobError> {
+        let records = review.into_records();
+        if records.is_empty() {
+            return Ok(());
+        }
+        self.write(records)?;
+        self.write(Vec::from_iter(self.progress.finished_ms.map(Record::FinishedMs)))
     }
 
     fn note(&mut self, node: Identity, NodeResult { state, message }: NodeResult) {

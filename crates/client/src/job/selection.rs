@@ -50,7 +50,7 @@ impl Selection {
         let brokers = |selection: &Self| names(&selection.fabric.brokers);
         if self.fabric.ca.is_disjoint(&given.fabric.ca) {
             return Relation::Wider(format!(
-                "it belongs to the fabric of {}, whose CA is another one",
+                "it belongs to the fabric of {}, which has a different CA",
                 brokers(self)
             ));
         }

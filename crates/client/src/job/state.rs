@@ -7,8 +7,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum State {
     Done,
-    /// The node has reported a failure, or its steps were undone.
+    /// The node has reported a failure.
     Failed,
+    /// The node has not failed, but its playbook has ended early and has undone its steps.
+    Undone,
     /// The node has passed all steps that it got, but its playbook has ended early.
     Passed,
     /// The node was asked and has not answered. It may have acted.
@@ -76,7 +78,7 @@ impl NodeCounts {
     pub(super) fn add(&mut self, state: State, nodes: usize) {
         *match state {
             State::Done => &mut self.done,
-            State::Failed => &mut self.failed,
+            State::Failed | State::Undone => &mut self.failed,
             State::Passed => return,
             State::Silent => &mut self.silent,
             State::Running => &mut self.running,

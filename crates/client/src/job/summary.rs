@@ -32,6 +32,14 @@ pub struct JobSummary {
     /// early. They keep the job open.
     #[schemars(extend("$comment" = "since 0.7.0"))]
     pub passed: usize,
+    /// The number of the failed nodes that have not failed themselves: a playbook has only undone their
+    /// steps.
+    #[schemars(extend("$comment" = "since 0.8.0"))]
+    pub undone: usize,
+    /// The number of nodes, in any state, on which a playbook could not undo a step. They keep the job
+    /// open unless they are left out.
+    #[schemars(extend("$comment" = "since 0.8.0"))]
+    pub not_undone: usize,
     /// The number of the missed nodes that were absent during a search with a filter, and may not match.
     #[schemars(extend("$comment" = "since 0.7.0"))]
     pub may_not_match: usize,
@@ -49,6 +57,9 @@ pub struct JobSummary {
     /// The run of a playbook whose failure keeps the job from asking nodes; null if the job is not held.
     #[schemars(extend("$comment" = "since 0.7.0"))]
     pub held_by: Option<String>,
+    /// The number of the done nodes that have a step left to undo.
+    #[serde(skip)]
+    done_but_not_undone: usize,
 }
 
 /// A region that is still to be searched.
@@ -83,6 +94,9 @@ impl JobSummary {
             finished,
             counts: progress.counts(),
             passed: progress.count(|state| state == State::Passed),
+            undone: progress.count(|state| state == State::Undone),
+            not_undone: progress.not_undone_nodes().len(),
+            done_but_not_undone: progress.done_but_not_undone(),
             may_not_match: progress.count(|state| state == State::Absent),
             regions,
             covered_regions: progress.covered.iter().cloned().collect(),
@@ -102,11 +116,21 @@ impl JobSummary {
         format!("{} done{regions}", self.counts.done)
     }
 
+    /// Returns the result of a finished job, for people: `12 done in ap, eu; 2 left out`.
+    pub(crate) fn result(&self) -> String {
+        match self.counts.left_out {
+            0 => self.done(),
+            left_out => format!("{}; {left_out} left out", self.done()),
+        }
+    }
+
     /// Returns what keeps the job from being finished, for people.
     pub(crate) fn left(&self) -> String {
         let NodeCounts { failed, silent, running, missed, .. } = self.counts;
         let counts = [
-            (failed, "failed"),
+            (failed - self.undone, "failed"),
+            (self.undone, "undone"),
+            (self.done_but_not_undone, "with a step to undo"),
             (self.passed, "passed in part"),
             (silent, "silent"),
             (running, "running"),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use antiphon_output::{human, quoted};
 use antiphon_wire::Identity;
 
-use super::steps::{hold_of, steps};
+use super::steps::{hold_of, steps, undos};
 use super::{Ending, JobRun, JobUse, Offer};
 use crate::job::{Job, State, date};
 use crate::missed::UNKNOWN_REGION;
@@ -18,6 +18,8 @@ const NAMED: usize = 100;
 const NAMED_WITH_MESSAGE: usize = 10;
 /// The maximum number of messages for one state. `antiphon jobs show` has all.
 const MESSAGES_SHOWN: usize = 10;
+/// The advice about missing regions that holds with and without a job.
+const ASK_OPERATOR: &str = "If regions stay missing, send the warning to an operator";
 
 /// Returns the closing lines of a command.
 pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
@@ -37,12 +39,19 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
             lines.extend(silent_nodes(run.job));
             lines.extend(open_nodes(run.job, ending));
             if run.job.is_named() {
-                lines.extend(advice_on_regions(ending));
+                // `--allow-missing-regions` would change the exit code, but not finish the job.
+                let lacks_region = ending.shortfall.regions_to_allow().is_some();
+                lines.extend(lacks_region.then(|| format!("{ASK_OPERATOR}.")));
                 lines.extend(ending.shortfall.missed.lines());
                 lines.extend(standing(run.job));
             } else {
                 lines.extend(gaps(ending));
-                lines.extend(reason_to_stop(run.job, ending));
+                if ending.continues_troubled_job() {
+                    lines.extend(standing(run.job));
+                } else {
+                    lines.extend(reminders(run.job));
+                    lines.extend(reason_to_stop(run.job, ending));
+                }
                 lines.extend(offer(run, ending));
             }
         }
@@ -76,7 +85,8 @@ fn advice_on_nodes(shortfall: &Shortfall) -> Vec<String> {
         return Vec::new();
     }
     let mut lines = vec![
-        "  Check these nodes. To go on without one, list it in a file for --except FILE".to_owned(),
+        "  Check these nodes. To continue without one, list it in a file and add --except FILE"
+            .to_owned(),
     ];
     let regions = shortfall.missed.nodes.keys().filter(|region| *region != UNKNOWN_REGION);
     let region = match regions.collect::<Vec<_>>().as_slice() {
@@ -86,12 +96,12 @@ fn advice_on_nodes(shortfall: &Shortfall) -> Vec<String> {
     };
     if !shortfall.is_for_all {
         lines.push(
-            "  They may not match. With --dm puppetdb, only the nodes count that PuppetDB selects"
+            "  They may not match your filter. With --dm puppetdb, only nodes that PuppetDB selects can be missed"
                 .to_owned(),
         );
     }
     lines.push(format!(
-        "  If one is gone for good, an operator dismisses it with antiphon region forget {region} --node NAME"
+        "  If one is gone for good, an operator can retire it with: antiphon region forget {region} --node NAME"
     ));
     lines
 }
@@ -103,17 +113,14 @@ fn shows_missed_nodes(ending: &Ending<'_>) -> bool {
 /// Returns the steps for the warnings about missing regions, if these make the command fail.
 fn advice_on_regions(ending: &Ending<'_>) -> Option<String> {
     let regions = ending.shortfall.regions_to_allow()?;
-    Some(format!(
-        "If regions stay missing, send the warning to an operator, or accept it with --allow-missing-regions {}",
-        quoted(&regions)
-    ))
+    Some(format!("{ASK_OPERATOR}, or accept it with --allow-missing-regions {}", quoted(&regions)))
 }
 
 /// Names the nodes that stayed silent in earlier commands.
 fn silent_nodes(job: &Job) -> Option<String> {
     let nodes = names(job.earlier(State::Silent))?;
     Some(format!(
-        "warning: check these nodes, which never answered, and are not asked again because they may have acted: {nodes}"
+        "warning: check these nodes, which never replied and will not get the request again, because they may have run it: {nodes}"
     ))
 }
 
@@ -121,26 +128,31 @@ fn silent_nodes(job: &Job) -> Option<String> {
 fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
     let mut lines = Vec::new();
     for (state, text) in [
-        (State::Failed, "have failed, and are not asked again"),
-        (State::Passed, "have passed the steps that they got, and are not asked again"),
-        (State::Running, "have started the task without a known result"),
+        (State::Failed, "have failed and will not get the request again"),
+        (State::Passed, "completed only part of the playbook and will not run it again"),
+        (State::Running, "started the task but have not reported a result"),
     ] {
         let Some(nodes) = names(job.earlier(state)) else { continue };
         lines.push(format!("warning: check these nodes, which {text}: {nodes}"));
         lines.extend(messages(job, state));
     }
+    lines.extend(names(job.earlier(State::Undone)).map(|nodes| {
+        format!("These nodes have not failed, but the playbook has undone their steps: {nodes}")
+    }));
     let is_shown = job.is_named() || shows_missed_nodes(ending);
     let shown: BTreeSet<_> = ending.shortfall.missed.names().filter(|_| is_shown).collect();
     let waiting = |state| job.progress().in_state(state);
     // The result of a first run shows these nodes already.
     let missed =
         waiting(State::Missed).filter(|node| job.has_history() && !shown.contains(node.as_str()));
-    lines
-        .extend(names(missed).map(|nodes| format!("These nodes have not been asked yet: {nodes}")));
+    lines.extend(
+        names(missed)
+            .map(|nodes| format!("The request has not been sent to these nodes yet: {nodes}")),
+    );
     lines.extend(messages(job, State::Missed));
     let absent = waiting(State::Absent).filter(|_| job.has_history() || job.is_named());
     lines.extend(names(absent).map(|nodes| {
-        format!("These nodes were absent, may not match, and have not been asked yet: {nodes}")
+        format!("These nodes were offline, and will get the request if they match the filter when they return: {nodes}")
     }));
     lines
 }
@@ -162,12 +174,13 @@ fn standing(job: &Job) -> Vec<String> {
     let mut lines = Vec::new();
     if summary.without_gateway {
         lines.push(
-            "note: no gateway has answered, so the job may lack regions; a later run that meets one searches them all"
+            "note: no gateway replied, so the job may have missed whole regions; once one replies, a later run searches all regions"
                 .to_owned(),
         );
     }
     if let Some(at_ms) = job.progress().finished_ms {
-        lines.push(format!("Job {name} was finished at {}: {done}", date(at_ms)));
+        lines.extend(reminders(job));
+        lines.push(format!("Job {name} was finished at {}: {}", date(at_ms), summary.result()));
         return lines;
     }
     lines.push(format!("Job {name} is not finished: {done}; left: {}", summary.left()));
@@ -178,6 +191,11 @@ fn standing(job: &Job) -> Vec<String> {
     lines
 }
 
+/// Returns a warning for each run that has steps left to undo.
+fn reminders(job: &Job) -> impl Iterator<Item = String> {
+    undos(job.progress()).into_iter().map(|line| format!("warning: {line}"))
+}
+
 /// Returns the step for the nodes and regions that a named job has not reached yet, if a run can help.
 fn wait_or_widen(job: &Job) -> Option<&'static str> {
     let progress = job.progress();
@@ -185,9 +203,11 @@ fn wait_or_widen(job: &Job) -> Option<&'static str> {
     if job.excess_failures().is_some() && progress.counts().running == 0 {
         None
     } else if job.is_at_limit() && (waits_for_new_nodes || !progress.scope.is_empty()) {
-        Some("The job has reached its --limit. To go on, raise or omit that.")
+        Some("The job has reached its --limit. To continue, raise the limit or remove it.")
     } else {
-        Some("Repeat this command later. It asks no node twice.")
+        Some(
+            "Run this command again later. Nodes that have already run the action will not repeat it.",
+        )
     }
 }
 
@@ -202,7 +222,7 @@ fn reason_to_stop(job: &Job, ending: &Ending<'_>) -> Option<String> {
 fn reason_to_stop_at(job: &Job) -> Option<String> {
     let nodes = human::count(job.excess_failures()? as u64, "node");
     Some(format!(
-        "No further node is asked, because --stop-at does not allow {nodes} to fail or to be without a result."
+        "No more requests are sent, because --stop-at does not allow {nodes} to fail or to have no result."
     ))
 }
 
@@ -210,7 +230,7 @@ fn reason_to_stop_at(job: &Job) -> Option<String> {
 fn offer(JobRun { job, run, store_error, .. }: &JobRun<'_>, ending: &Ending<'_>) -> Vec<String> {
     if let Some(error) = store_error {
         return vec![format!(
-            "warning: the asked nodes are not stored for --except: {error}; set XDG_STATE_HOME to a writable directory"
+            "warning: cannot record which nodes got the request, so --except cannot finish this job: {error}; set XDG_STATE_HOME to a writable directory"
         )];
     }
     let is_watched = ending.options.is_at_terminal || ending.options.is_interrupted;
@@ -224,7 +244,7 @@ fn offer(JobRun { job, run, store_error, .. }: &JobRun<'_>, ending: &Ending<'_>)
         return Vec::new();
     };
     vec![
-        "To ask the missed nodes later, and no node twice, repeat the original command with:"
+        "To reach the missed nodes later without repeating the action on the others, rerun the original command with:"
             .to_owned(),
         format!("  --except {}", quoted(&path.to_string_lossy())),
     ]

@@ -1,25 +1,38 @@
 //! The steps that help an unfinished job: to wait, to retry, or to dismiss.
+//!
+//! A step that makes a node repeat an action, or leaves a node out, says so. `antiphon jobs show` prints
+//! these lines on standard output, where scripts may read them.
 
 use antiphon_output::quoted;
+use antiphon_playbook::HERE;
+use antiphon_wire::Identity;
 
 use crate::job::{Gap, Job, Progress, Scope, State};
+use crate::text::some_nodes;
 
 /// The maximum number of regions that get a step of their own, because a hub may have a thousand sites.
 const REGIONS_MAX: usize = 5;
+/// The same for runs of a playbook, and for tasks.
+const RUNS_MAX: usize = 10;
+/// The maximum number of nodes to name in a step.
+const NAMED: usize = 10;
 
 /// Returns a line for each step. `wait` is the line for nodes and regions that a later run can reach.
 pub(crate) fn steps(name: &str, progress: &Progress, wait: Option<&str>) -> Vec<String> {
+    let mut lines = undos(progress);
     if progress.is_finished() {
-        return Vec::new();
+        return lines;
     }
-    let mut lines = Vec::from_iter(hold(name, progress));
+    lines.extend(hold(name, progress));
     // The other steps would be refused for the nodes of such a run, which count as silent.
     if let Some(run) = progress.runs.first() {
         lines
             .push(format!("A run was interrupted. To continue it: antiphon playbook resume {run}"));
         return lines;
     }
-    lines.extend(for_asked_nodes(name, progress));
+    lines.extend(for_failed_tasks(progress));
+    lines.extend(for_failed_nodes(name, progress));
+    lines.extend(for_other_asked_nodes(name, progress));
     lines.extend(for_regions(name, progress));
     if progress.count(State::is_waiting) > 0 {
         lines.push(format!("To go on without a missed node: antiphon jobs dismiss {name} NODE"));
@@ -28,41 +41,113 @@ pub(crate) fn steps(name: &str, progress: &Progress, wait: Option<&str>) -> Vec<
     lines
 }
 
+/// Returns a line for each run that has steps left to undo, the latest first.
+pub(crate) fn undos(progress: &Progress) -> Vec<String> {
+    let lines = progress.undos.open.iter().rev().map(|left| {
+        let host = left.on_this_host.then_some(HERE).into_iter();
+        let nodes = some_nodes(host.chain(left.nodes.iter().map(Identity::as_str)), NAMED);
+        format!(
+            "Steps were not undone on {nodes}. To undo them: antiphon playbook undo {}",
+            left.run
+        )
+    });
+    lines.take(RUNS_MAX).collect()
+}
+
 /// Returns the reason why a held job asks no node, and how to end that.
 pub(super) fn hold_of(job: &Job) -> Option<String> {
     hold(&job.summary()?.name, job.progress())
 }
 
 fn hold(name: &str, progress: &Progress) -> Option<String> {
-    let run = &progress.hold.as_ref()?.run;
-    Some(format!(
-        "The job is held, because run {run} has failed or was stopped. It asks no node until you run: antiphon jobs retry {name}"
-    ))
+    let (run, step) = (&progress.hold.as_ref()?.run, end_of_hold(name, progress));
+    Some(format!("The job is held, because run {run} has failed or was stopped. {step}"))
 }
 
-fn for_asked_nodes(name: &str, progress: &Progress) -> Vec<String> {
-    let has = |wanted| progress.count(|state| state == wanted) > 0;
+/// Returns the step that ends the hold of a job.
+pub(crate) fn end_of_hold(name: &str, progress: &Progress) -> String {
+    let effect = nodes_to_retry(progress)
+        .map_or_else(String::new, |nodes| format!(" and repeat all steps on {nodes}"));
+    format!("To end the hold{effect}: antiphon jobs retry {name}")
+}
+
+/// Describes the nodes that `antiphon jobs retry` takes without options, if there are any.
+fn nodes_to_retry(progress: &Progress) -> Option<&'static str> {
+    match (has(progress, State::Failed), has(progress, State::Undone)) {
+        (true, true) => Some("the failed and the undone nodes"),
+        (true, false) => Some("the failed nodes"),
+        (false, true) => Some("the undone nodes"),
+        (false, false) => None,
+    }
+}
+
+/// Returns the commands that show the output of failed tasks, which is still on their nodes.
+fn for_failed_tasks(progress: &Progress) -> impl Iterator<Item = String> {
+    let groups = progress.tasks.group(progress.in_state(State::Failed)).into_iter();
+    let lines = groups.filter_map(|(id, nodes)| {
+        let nodes = some_nodes(nodes.into_iter().map(Identity::as_str), NAMED);
+        Some(format!("To see the task's output on {nodes}: antiphon tasks status {}", quoted(id?)))
+    });
+    lines.take(RUNS_MAX)
+}
+
+fn for_failed_nodes(name: &str, progress: &Progress) -> Vec<String> {
+    let Some(retried) = nodes_to_retry(progress) else { return Vec::new() };
+    let (retry, dismiss) =
+        (format!("antiphon jobs retry {name}"), format!("antiphon jobs dismiss {name}"));
+    if !has(progress, State::Undone) {
+        return vec![
+            format!("To ask the failed nodes once more: {retry}"),
+            format!("To go on without them: {dismiss} --failed"),
+        ];
+    }
+    let mut lines = Vec::new();
+    // The line about a hold has this step already.
+    if progress.hold.is_none() {
+        lines.push(format!("To repeat all steps on {retried}: {retry}"));
+    }
+    if has(progress, State::Failed) {
+        lines.extend([
+            format!("To continue without the failed nodes: {dismiss} --failed"),
+            format!(
+                "  and then, to repeat all steps on the undone nodes and any failed ones: {retry}"
+            ),
+        ]);
+    }
+    lines.push(format!(
+        "To leave out the undone nodes, so that they never complete the playbook: {dismiss} --undone"
+    ));
+    lines
+}
+
+fn for_other_asked_nodes(name: &str, progress: &Progress) -> Vec<String> {
     let (retry, dismiss) =
         (format!("antiphon jobs retry {name}"), format!("antiphon jobs dismiss {name}"));
     let mut lines = Vec::new();
-    if has(State::Failed) {
-        lines.push(format!("To ask the failed nodes once more: {retry}"));
-        lines.push(format!("To go on without them: {dismiss} --failed"));
+    if progress.done_but_not_undone() > 0 {
+        lines.push(format!("To leave out a node whose steps stay not undone: {dismiss} NODE"));
     }
-    if has(State::Passed) {
+    if has(progress, State::Passed) {
         lines.push(format!("To run all steps again on a node that has passed: {retry} NODE"));
         lines.push(format!("To leave those that have passed as they are: {dismiss} --passed"));
     }
-    if has(State::Silent) {
+    if has(progress, State::Silent) {
+        // That option also takes the running nodes.
+        let nodes = if has(progress, State::Running) { "silent and the running" } else { "silent" };
         lines.push(format!(
-            "To ask the silent nodes once more, although they may have acted: {retry} --silent"
+            "To ask the {nodes} nodes once more, although they may have acted: {retry} --silent"
         ));
-        lines.push(format!("To go on without them: {dismiss} --silent"));
+        let nodes = if has(progress, State::Running) { "the silent nodes" } else { "them" };
+        lines.push(format!("To go on without {nodes}: {dismiss} --silent"));
     }
-    if has(State::Running) {
+    if has(progress, State::Running) {
         lines.push(format!("To go on without the results of running tasks: {dismiss} --running"));
     }
     lines
+}
+
+fn has(progress: &Progress, wanted: State) -> bool {
+    progress.count(|state| state == wanted) > 0
 }
 
 fn for_regions(name: &str, progress: &Progress) -> Vec<String> {

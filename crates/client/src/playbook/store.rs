@@ -18,6 +18,8 @@ use crate::shortfall::Shortfall;
 
 /// The maximum number of ended runs to keep. The oldest ones are removed first.
 const ENDED_MAX: usize = 200;
+/// The maximum number of older runs to keep because they have steps left to undo.
+const NOT_UNDONE_MAX: usize = 200;
 
 /// The file of a run whose start time is not later than that of the run before it.
 const RANK: &str = "rank";
@@ -230,8 +232,7 @@ impl Store {
         text: &str,
     ) -> Result<Folder, StoreError> {
         self.remove_old();
-        let id = begun.setup.id.clone();
-        let folder = Folder { path: self.runs().join(&id), id };
+        let folder = self.folder(&begun.setup.id);
         let latest = self.list().unwrap_or_default().first().map(|(run, begun)| run.rank(begun));
         make_folder(&folder.path)?;
         // Commands act on the latest run by default, so the order must not depend on the clock.
@@ -291,6 +292,11 @@ impl Store {
         }
     }
 
+    /// Returns the folder of the run with exactly this id, which may no longer exist.
+    pub(crate) fn folder(&self, id: &str) -> Folder {
+        Folder { path: self.runs().join(id), id: id.to_owned() }
+    }
+
     /// Takes a lock. Other runs on this host cannot take the same lock at the same time.
     ///
     /// # Errors
@@ -311,13 +317,33 @@ impl Store {
     fn remove_old(&self) {
         let ended = |folder: &Folder| folder.path.join("report.json").exists();
         let runs = self.list().unwrap_or_default().into_iter().map(|(folder, _)| folder);
+        let mut spared = 0;
         for folder in runs.filter(ended).skip(ENDED_MAX) {
-            fs::remove_dir_all(&folder.path).ok();
+            if spared < NOT_UNDONE_MAX && folder.has_steps_to_undo() {
+                spared += 1;
+            } else {
+                fs::remove_dir_all(&folder.path).ok();
+            }
         }
     }
 }
 
 impl Folder {
+    /// Returns the store that contains this run.
+    pub(crate) fn store(&self) -> Store {
+        Store(self.path.ancestors().nth(2).unwrap_or(&self.path).to_owned())
+    }
+
+    /// Returns true if the stored report lists steps that were not undone.
+    fn has_steps_to_undo(&self) -> bool {
+        #[derive(Deserialize)]
+        struct Report {
+            left: Vec<serde::de::IgnoredAny>,
+        }
+        let text = fs::read_to_string(self.path.join("report.json")).unwrap_or_default();
+        serde_json::from_str::<Report>(&text).is_ok_and(|report| !report.left.is_empty())
+    }
+
     /// Returns a number that is higher for each later run.
     fn rank(&self, begun: &Begun) -> u64 {
         let stored = fs::read_to_string(self.path.join(RANK)).ok();

@@ -117,6 +117,7 @@ impl<'g> Rows<'g> {
                     rows.failures.push(gap("failed earlier", message))
                 }
                 Status::NotRun(reason) => rows.failures.push(gap("not run", reason)),
+                Status::Unreported(reason) => rows.failures.push(gap("state not reported", reason)),
                 Status::Running => rows.gaps.push(gap("still running", "")),
                 Status::Silent => rows.gaps.push(gap("silent (no reply)", "")),
                 Status::Missed => rows.gaps.push(gap("missed (offline)", "")),

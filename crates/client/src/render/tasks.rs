@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 
 use super::Context;
 use super::style::Style;
+use crate::missed::UNKNOWN_REGION;
 use crate::tasks::{Outcome, State, TaskId};
 
 /// The states in the order of the columns in the summary.
@@ -37,7 +38,7 @@ pub struct Tally {
     failed: usize,
     /// Nodes that did not run the task.
     not_run: usize,
-    /// Nodes that do not answer.
+    /// Nodes that do not answer, or do not report the state of the task.
     silent: usize,
     /// Nodes where the task is still running.
     running: usize,
@@ -68,7 +69,7 @@ pub struct TaskRunDocument<'a> {
 struct Node<'a> {
     /// The name.
     node: &'a str,
-    /// The region of the node.
+    /// The region of the node; * if it is unknown, because the node has never replied.
     region: &'a str,
     /// The state of the task.
     #[schemars(extend("enum" = STATES.map(State::name)))]
@@ -191,6 +192,7 @@ fn row(region: &str, mut tally: Tally) -> Vec<Cell> {
             (State::Failed | State::NotRun | State::Silent, _) => Tone::Problem,
         })
     });
+    let region = if region == UNKNOWN_REGION { "?" } else { region };
     [region.into(), (tally.nodes as u64).into()].into_iter().chain(counts).collect()
 }
 

@@ -6,7 +6,7 @@ use antiphon_puppet::{Features, System};
 use antiphon_wire::Identity;
 use serde_json::{Map, Value};
 
-use super::outcome::Outcome;
+use super::outcome::{Outcome, State};
 use super::request::Run;
 use super::run::{Event, TaskError, not_run};
 use super::{AGENT, TaskId};
@@ -17,6 +17,8 @@ use crate::results::{Results, RpcReply};
 use crate::rpc::{Call, Progress, call_as};
 use crate::rpcutil::Rpcutil;
 
+/// The `statuscode` with which a node refuses a task id that it has started before. Other errors share it.
+const ALREADY_STARTED: u8 = 5;
 /// The fact with the name of the operating system's family.
 const OS_FAMILY: &str = "os.family";
 /// The fact with the version of Puppet's agent. Nodes without Puppet do not have it.
@@ -97,22 +99,31 @@ impl<'a> Asked<'a> {
         Ok(lacking)
     }
 
-    /// Returns the nodes that do not know the run.
+    /// Returns the refusals of a start after which the task has not run.
+    ///
+    /// A node also refuses a task that it has started already, so it is asked for the task's state. If it
+    /// does not report that, only the status of its refusal shows whether the task may have run.
     pub(super) async fn without_task(
         &self,
         client: &mut Client,
-        nodes: Vec<Identity>,
+        mut refusals: BTreeMap<Identity, RpcReply>,
         progress: &mut dyn FnMut(Event<'_>),
-    ) -> Result<Vec<Identity>, TaskError> {
-        if nodes.is_empty() || client.stop.is_cancelled() {
-            return Ok(nodes);
+    ) -> Result<BTreeMap<Identity, RpcReply>, TaskError> {
+        if refusals.is_empty() || client.stop.is_cancelled() {
+            return Ok(refusals);
         }
+        let nodes: Vec<_> = refusals.keys().cloned().collect();
         let results = self.ask(client, status(&self.run.id), None, &nodes, progress).await?;
-        let known = |node: &Identity| {
-            let mut replies = results.replies.iter().filter(|reply| reply.sender == node.as_str());
-            replies.any(|reply| reply.status.0 <= 1)
-        };
-        Ok(nodes.into_iter().filter(|node| !known(node)).collect())
+        let replies: BTreeMap<_, _> =
+            results.replies.iter().map(|reply| (reply.sender.as_str(), reply)).collect();
+        refusals.retain(|node, refusal| {
+            match replies.get(node.as_str()).map(|reply| Outcome::read(node.clone(), reply).state) {
+                Some(State::NotRun) => true,
+                Some(State::Running | State::Succeeded | State::Failed) => false,
+                Some(State::Silent) | None => refusal.status.0 != ALREADY_STARTED,
+            }
+        });
+        Ok(refusals)
     }
 
     /// Groups the nodes by their features, if the task has different programs for them. Nodes are

@@ -23,9 +23,9 @@ use crate::rpcutil::Rpcutil;
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// The longest pause.
 const PAUSE_MAX: Duration = Duration::from_secs(15);
-/// The time that nodes have to report a state. They only need to read it.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// The number of requests without an answer after which a node counts as silent.
+/// The least time that nodes have to report a state, even if the timeout of the run is near.
+const PATIENCE_MIN: Duration = Duration::from_secs(10);
+/// The number of requests without a reported state after which a node counts as silent.
 const SILENT_AFTER: u8 = 3;
 /// The number of rounds without a broker after which the client gives up. This takes more than five
 /// minutes.
@@ -54,7 +54,8 @@ pub async fn follow(
             break;
         }
         pause = (pause + pause / 2).min(PAUSE_MAX);
-        match states(client, id, collective, &watch.open, progress).await {
+        let patience = watch.patience(end);
+        match states(client, id, collective, &watch.open, patience, progress).await {
             Ok(replies) => {
                 lost = 0;
                 watch.enter(&replies, progress);
@@ -83,7 +84,7 @@ pub async fn look(
     nodes: &[Identity],
     progress: &mut dyn FnMut(Event<'_>),
 ) -> Result<Vec<Outcome>, TaskError> {
-    let replies = states(client, id, collective, nodes, progress).await?;
+    let replies = states(client, id, collective, nodes, Duration::MAX, progress).await?;
     let mut watch = Watch::new(nodes);
     watch.rounds_max = 1;
     watch.enter(&replies, progress);
@@ -96,7 +97,7 @@ struct Watch {
     open: Vec<Identity>,
     /// The last reported outcome of each node.
     known: BTreeMap<Identity, Outcome>,
-    /// The number of consecutive requests that a node has not answered.
+    /// The number of consecutive requests for which a node has not reported a state.
     silent: BTreeMap<Identity, u8>,
     /// The number of such requests after which a node counts as silent.
     rounds_max: u8,
@@ -108,24 +109,36 @@ impl Watch {
         Self { open: nodes.to_vec(), known, silent, rounds_max: SILENT_AFTER }
     }
 
-    /// Processes the replies of one round. A node without a reply was silent in this round.
+    /// Returns the time that the next round may take, if the run has its timeout at `end`.
+    fn patience(&self, end: Option<Instant>) -> Duration {
+        let Some(end) = end else { return Duration::MAX };
+        let left = end.saturating_duration_since(Instant::now());
+        // A round waits for its slowest node. One that is down must leave time to ask the others again.
+        let may_delay_others =
+            self.open.len() > 1 && self.open.iter().any(|node| !self.silent.contains_key(node));
+        if may_delay_others { left / 2 } else { left }.max(PATIENCE_MIN)
+    }
+
+    /// Processes the replies of one round. A node that has reported no state is asked again a few times,
+    /// because the cause may pass.
     fn enter(&mut self, replies: &[RpcReply], progress: &mut dyn FnMut(Event<'_>)) {
         let mut replies: BTreeMap<_, _> =
             replies.iter().map(|reply| (reply.sender.as_str(), reply)).collect();
         for node in std::mem::take(&mut self.open) {
             let outcome = match replies.remove(node.as_str()) {
-                Some(reply) => {
-                    self.silent.remove(&node);
-                    Outcome::read(node.clone(), reply)
-                }
-                None => match self.count_silence(&node) {
-                    Some(outcome) => outcome,
-                    None => {
-                        self.open.push(node);
-                        continue;
-                    }
-                },
+                Some(reply) => Outcome::read(node.clone(), reply),
+                None => Outcome::bare(node.clone(), State::Silent, "no answer".to_owned()),
             };
+            if outcome.state != State::Silent {
+                self.silent.remove(&node);
+            } else if !self.count_silence(&node) {
+                // If the timeout passes first, the user still sees the node's message.
+                if outcome.is_unreported() {
+                    self.known.insert(node.clone(), outcome);
+                }
+                self.open.push(node);
+                continue;
+            }
             match outcome.state.is_over() {
                 true => progress(Event::Ended(&outcome)),
                 false => self.open.push(node.clone()),
@@ -134,12 +147,11 @@ impl Watch {
         }
     }
 
-    /// Counts a silent round of a node. Returns its outcome if it has been silent too often.
-    fn count_silence(&mut self, node: &Identity) -> Option<Outcome> {
+    /// Counts a silent round of a node. Returns true if it has been silent too often.
+    fn count_silence(&mut self, node: &Identity) -> bool {
         let rounds = self.silent.entry(node.clone()).or_default();
         *rounds += 1;
-        let silent = || Outcome::bare(node.clone(), State::Silent, "no answer".to_owned());
-        (*rounds >= self.rounds_max).then(silent)
+        *rounds >= self.rounds_max
     }
 
     fn finish(mut self) -> Vec<Outcome> {
@@ -163,16 +175,19 @@ async fn wait(client: &Client, pause: Duration, end: Option<Instant>) -> bool {
     }
 }
 
+/// Asks nodes for the state of a run. They have as long as the DDL allows, because Choria starts Ruby for
+/// each request, but at most `patience`.
 async fn states(
     client: &mut Client,
     id: &TaskId,
     collective: &Collective,
     nodes: &[Identity],
+    patience: Duration,
     progress: &mut dyn FnMut(Event<'_>),
 ) -> Result<Vec<RpcReply>, TaskError> {
     let ddl = find(AGENT, &[])?;
     let (action, data) = status(id);
-    let timeout = wait_time(nodes.len());
+    let timeout = patience.min(ddl.timeout()) + patience_for(nodes.len());
     let (nodes, batches) = (Some(nodes), None);
     let request = Call { ddl: &ddl, action, data, collective, nodes, batches, timeout };
     Ok(ask(client, &request, None, progress).await?.replies)
@@ -186,7 +201,9 @@ async fn explain_silence(
     outcomes: &mut [Outcome],
     progress: &mut dyn FnMut(Event<'_>),
 ) -> Result<(), TaskError> {
-    let silent = outcomes.iter_mut().filter(|outcome| outcome.state == State::Silent);
+    let silent = outcomes
+        .iter_mut()
+        .filter(|outcome| outcome.state == State::Silent && !outcome.is_unreported());
     let mut silent: BTreeMap<_, _> =
         silent.map(|outcome| (outcome.node.clone(), outcome)).collect();
     if silent.is_empty() || client.stop.is_cancelled() {
@@ -204,10 +221,6 @@ async fn explain_silence(
         }
     }
     Ok(())
-}
-
-fn wait_time(nodes: usize) -> Duration {
-    PATIENCE + patience_for(nodes)
 }
 
 /// Returns true if the error is temporary, because the broker may come back.

@@ -11,6 +11,8 @@ use crate::text::clean;
 
 /// The `statuscode` of a node that does not know the task id.
 const UNKNOWN_TASK: u8 = 3;
+/// The start of the reason of a node that has replied, but without the state of its task.
+pub(crate) const UNREPORTED: &str = "the node does not report the task's state: ";
 
 /// The current state or the result of a task on one node.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,12 +49,13 @@ pub enum State {
     Running,
     /// The task has succeeded.
     Succeeded,
-    /// The task has failed, or its result is unknown for good.
+    /// The task has failed.
     Failed,
     /// The task did not run: the node does not have its files, does not permit it, or does not know
     /// its id.
     NotRun,
-    /// The node does not answer. The task may be running, or may have run.
+    /// The node does not answer, or it refuses or fails to report the state of the task. The task may be
+    /// running, or may have run.
     Silent,
 }
 
@@ -97,28 +100,46 @@ impl Outcome {
         }
     }
 
+    /// Returns true if the node has replied, but has refused or failed to report the state of the task.
+    pub(crate) fn is_unreported(&self) -> bool {
+        self.state == State::Silent && self.reason.starts_with(UNREPORTED)
+    }
+
+    /// Returns the outcome of a node that has confirmed the start of the task. If such a node no longer
+    /// knows the task, for example because it was rebuilt, the task may still have run.
+    pub(crate) fn after_start(self) -> Self {
+        if self.state != State::NotRun {
+            return self;
+        }
+        Self { state: State::Silent, reason: format!("{UNREPORTED}{}", self.reason), ..self }
+    }
+
     /// Reads a reply to `task_status`.
     ///
-    /// The status code has priority: 3, 4 and 5 are final, although `completed` is false. An
-    /// `_error` in the output means failure for any exit code, but only after the task has ended.
+    /// An `_error` in the output means failure for any exit code, but only after the task has ended.
+    /// Until then, the reply has status 1 and a start time. A policy's refusal has status 1 without one.
     pub(super) fn read(node: Identity, reply: &RpcReply) -> Self {
         let data = &reply.data;
         let text = |key: &str| data.get(key).and_then(Value::as_str).unwrap_or_default();
         let completed = data.get("completed").and_then(Value::as_bool).unwrap_or_default();
         let mut output = printed(text("stdout"));
         let error = output.remove("_error").unwrap_or_default();
+        let seconds = |key: &str| data.get(key).and_then(Value::as_f64);
+        let has_started = seconds("start_time").is_some_and(|start| start > 0.0);
         let state = match (reply.status.0, completed) {
-            (0 | 1, false) => State::Running,
+            (0, false) => State::Running,
+            (1, false) if has_started => State::Running,
             (0, true) if !is_failure(&error) => State::Succeeded,
+            (0 | 1, true) => State::Failed,
             (UNKNOWN_TASK, _) => State::NotRun,
-            (_, _) => State::Failed,
+            (_, _) => State::Silent,
         };
         let reason = match state {
             State::Running | State::Succeeded => String::new(),
-            State::Failed | State::NotRun | State::Silent => reason(reply, &error, data),
+            State::Failed | State::NotRun => reason(reply, &error, data),
+            State::Silent => format!("{UNREPORTED}{}", reason(reply, &error, data)),
         };
         let word = |key: &str| Some(text(key)).filter(|text| !text.is_empty()).map(cleaned);
-        let seconds = |key: &str| data.get(key).and_then(Value::as_f64);
         Self {
             node,
             state,
@@ -160,11 +181,11 @@ fn reason(reply: &RpcReply, error: &Value, data: &Map<String, Value>) -> String 
         (Some(detail), Some(cause), _) => format!("{cause}: {detail}"),
         (_, Some(cause), _) => cause,
         (_, None, _) if kind == "choria/not_own_request" => {
-            "the task was started by another caller".to_owned()
+            "it was started by another caller; use the certificate that started it".to_owned()
         }
         (_, None, "") => "the node reported no reason".to_owned(),
         (_, None, message) if reply.status.0 == 5 && ended => {
-            format!("the node cannot send the output, perhaps because it is not UTF-8: {message}")
+            format!("it cannot send the output, perhaps because it is not UTF-8: {message}")
         }
         (_, None, message) => message.to_owned(),
     };
@@ -235,7 +256,7 @@ mod tests {
             (
                 1,
                 "a/b: no luck",
-                json!({"completed": false, "exitcode": -1, "stdout": error}),
+                json!({"completed": false, "exitcode": -1, "stdout": error, "start_time": 5}),
                 State::Running,
                 "",
             ),
@@ -268,16 +289,18 @@ mod tests {
                 "",
                 json!({"completed": false, "exitcode": 127,
                 "stdout": "{\"_error\":{\"msg\":\"\",\"kind\":\"choria/not_own_request\",\"details\":{}}}"}),
-                State::Failed,
-                "the task was started by another caller",
+                State::Silent,
+                "the node does not report the task's state: \
+                    it was started by another caller; use the certificate that started it",
             ),
             // Output that is not UTF-8.
             (
                 5,
                 "source sequence is illegal/malformed utf-8",
                 json!({"completed": false, "exitcode": 0}),
-                State::Failed,
-                "the node cannot send the output, perhaps because it is not UTF-8: \
+                State::Silent,
+                "the node does not report the task's state: \
+                    it cannot send the output, perhaps because it is not UTF-8: \
                     source sequence is illegal/malformed utf-8",
             ),
         ] {

@@ -297,7 +297,11 @@ impl Asked<'_> {
         for outcome in followed.await? {
             // The question for the state may have overtaken a start that waits at another gateway.
             let may_start = outcome.state == State::NotRun && unconfirmed.contains(&outcome.node);
-            outcomes.push(if may_start { unconfirmed_start(outcome.node) } else { outcome });
+            outcomes.push(if may_start {
+                unconfirmed_start(outcome.node)
+            } else {
+                outcome.after_start()
+            });
         }
         Ok(outcomes)
     }
@@ -334,12 +338,13 @@ impl Asked<'_> {
             let senders: BTreeSet<_> = replies.iter().map(|reply| reply.sender.as_str()).collect();
             unconfirmed.extend(silent.into_iter().filter(|node| !senders.contains(node.as_str())));
             let refusals = replies.into_iter().filter(|reply| !reply.status.is_ok());
-            let refusals: BTreeMap<_, _> =
-                refusals.map(|reply| (reply.sender.clone(), error_message(&reply))).collect();
-            let doubtful = nodes.into_iter().filter(|node| refusals.contains_key(node.as_str()));
-            for node in self.without_task(client, doubtful.collect(), progress).await? {
-                let reason = refusals.get(node.as_str()).cloned().unwrap_or_default();
-                refused.extend(not_run(vec![node], &reason, progress));
+            let mut by_sender: BTreeMap<_, _> =
+                refusals.map(|reply| (reply.sender.clone(), reply)).collect();
+            let refusals = nodes
+                .into_iter()
+                .filter_map(|node| by_sender.remove(node.as_str()).map(|refusal| (node, refusal)));
+            for (node, refusal) in self.without_task(client, refusals.collect(), progress).await? {
+                refused.extend(not_run(vec![node], &error_message(&refusal), progress));
             }
         }
         Ok(Start { refused, unconfirmed })

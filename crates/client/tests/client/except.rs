@@ -36,6 +36,7 @@ async fn entry_that_nearly_matches_stops_the_command() {
 async fn other_unmatched_entries_are_named_with_the_effect() {
     let (ended, acted) = run_except("req puppet disable", "db1.eu\ndb2.eu\nweb1.us\nbd1\n").await;
     assert_eq!((ended.code(), acted.as_str()), (0, "web1.eu"));
-    let effect = "--except leaves out 2 of 3 nodes; listed, but not among them: web1.us, bd1\n";
+    let effect =
+        "--except leaves out 2 of 3 nodes; these listed names match none of them: web1.us, bd1\n";
     assert!(ended.err.contains(effect), "{ended:?}");
 }

@@ -1,5 +1,6 @@
 //! A command reports what it has missed, and `--except` finishes the job.
 
+mod advice;
 mod amending;
 mod brakes;
 mod grouped;
@@ -13,7 +14,9 @@ mod returning;
 mod slips;
 mod slow;
 mod spared;
+mod task_states;
 mod unasked;
+mod undone;
 
 use std::fs::{self, File};
 use std::sync::{Arc, Mutex};
@@ -105,6 +108,13 @@ impl Site {
     /// Returns the nodes of a job, as `jobs show` has them.
     async fn nodes_of(&self, job: &str) -> Value {
         self.jobs(&format!("show {job} -j")).await.json()["nodes"].clone()
+    }
+
+    async fn file_of(&self, job: &str) -> String {
+        self.jobs(&format!("show {job} -j")).await.json()["job"]["file"]
+            .as_str()
+            .unwrap()
+            .to_owned()
     }
 
     /// Starts nodes, and lists them as connected.
@@ -329,10 +339,10 @@ async fn silent_node_is_named_but_not_asked_again() {
     let first = site.run(&format!("{JOB} -j"), &[]).await;
     for file in [offered(&first).unwrap(), site.write("result.json", &first.out)] {
         let ended = site.run(JOB, &[&file]).await;
-        assert!(ended.code() == 2 && ended.err.contains("may have acted: mute\n"), "{ended:?}");
+        assert!(ended.code() == 2 && ended.err.contains("may have run it: mute\n"), "{ended:?}");
     }
     let piped = run_with(&mut site.client(&["-"]).await, JOB, &first.out).await;
-    assert!(piped.err.contains("may have acted: mute\n"), "{piped:?}");
+    assert!(piped.err.contains("may have run it: mute\n"), "{piped:?}");
     assert_eq!(site.acted(), ["a.far.us", "b", "mute"]);
 }
 
@@ -417,7 +427,7 @@ async fn unwritable_home_fails_no_first_run() {
     site.write(".local", "not a directory");
     let ended = site.run(JOB, &[]).await;
     assert_eq!((ended.code(), offered(&ended)), (0, None));
-    assert!(ended.err.contains("the asked nodes are not stored"), "{ended:?}");
+    assert!(ended.err.contains("cannot record which nodes got the request"), "{ended:?}");
 }
 
 #[tokio::test(start_paused = true)]

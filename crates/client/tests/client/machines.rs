@@ -25,6 +25,10 @@ pub(crate) struct Machine {
     pub(crate) is_changed: bool,
     /// True if its task does not end.
     pub(crate) is_busy: bool,
+    /// The status code and the message with which it refuses to report the state of a task.
+    pub(crate) status_refusal: Option<(u8, &'static str)>,
+    /// True if it fails to enable Puppet.
+    pub(crate) cannot_enable: bool,
     /// The number of requests that it still answers. `None` means all.
     pub(crate) answers_left: Option<usize>,
     /// The number of times that it has disabled Puppet or started a task.
@@ -59,9 +63,15 @@ pub(crate) fn machine(identity: &str, body: &Value) -> Vec<String> {
         }
         let Some(action) = body["action"].as_str() else { return vec!["pong".to_owned()] };
         machine.changes += usize::from(["disable", "run_no_wait"].contains(&action));
-        if action == "disable" && machine.is_broken {
+        let error = match action {
+            "disable" if machine.is_broken => Some((1, FAILURE)),
+            "enable" if machine.cannot_enable => Some((1, FAILURE)),
+            "task_status" => machine.status_refusal,
+            _ => None,
+        };
+        if let Some((status, message)) = error {
             let reply =
-                json!({"action": action, "statuscode": 1, "statusmsg": FAILURE, "data": {}});
+                json!({"action": action, "statuscode": status, "statusmsg": message, "data": {}});
             return vec![reply.to_string()];
         }
         let output = if machine.is_broken { json!({"_error": FAILURE}) } else { json!({}) };

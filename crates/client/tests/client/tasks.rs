@@ -117,7 +117,8 @@ async fn a_node_of_a_list_that_is_gone_does_not_delay_the_others() {
 
     assert_eq!(ended.code(), 2);
     assert!(ended.out.contains("gone silent: no answer to a ping\n"), "{}", ended.out);
-    assert!(ended.out.contains("\neu          2          1       0"), "{}", ended.out);
+    assert!(ended.out.contains("\n?           1          0       0"), "{}", ended.out);
+    assert!(ended.out.contains("\neu          1          1       0"), "{}", ended.out);
     assert!(start.elapsed().as_secs() < 15, "{:?}", start.elapsed());
 }
 

@@ -24,7 +24,7 @@ pub(super) fn require_lists(OpenJob { job, entries }: &mut OpenJob) -> Result<()
     };
     if let Some(list) = lists.iter().find(is_needed).filter(|_| job.is_named()) {
         let problem = format!(
-            "the job still looks for nodes, and other cells of {} may name them; give that list again",
+            "the job is still looking for nodes, and other columns of {} may exclude them; pass that list again",
             describe(list)
         );
         return Err(CommandError::Option { option: EXCEPT, problem });

@@ -46,14 +46,14 @@ fn greeting(job: &Job, name: &JobName) -> Vec<String> {
         return vec![
             format!("Created job {name}, which expires at {}", date(definition.expires_ms())),
             format!(
-                "  It belongs to the account {} on this machine. Elsewhere, this line would act again.",
+                "  It is stored for the account {} on this machine. Anywhere else, this command would run the action again.",
                 definition.user.account
             ),
         ];
     }
     let age = human::span(Duration::from_millis(now_ms().saturating_sub(definition.begun_ms)));
     let (user, begun) = (definition.user.describe(), date(definition.begun_ms));
-    vec![format!("Continuing job {name}, which {user} began at {begun}, {age} ago")]
+    vec![format!("Continuing job {name}, which {user} started at {begun}, {age} ago")]
 }
 
 /// Returns true if a gateway answers on the client's broker.
@@ -80,11 +80,9 @@ fn advice_after_refusal(
         return Vec::new();
     };
     let purpose = if has_other_inputs {
-        format!(
-            "If the change is intended, and only the nodes that job {name} has not asked are to get it"
-        )
+        format!("To send the changed request only to the nodes that job {name} has not reached")
     } else {
-        format!("To ask only the nodes that job {name} has not asked")
+        format!("To send the request only to the nodes that job {name} has not reached")
     };
     let mut lines = match with_file(&settings.arguments, &file).filter(|_| !work.has_secrets) {
         Some(line) => vec![format!("{purpose}, run:"), format!("  {line}")],
@@ -94,7 +92,10 @@ fn advice_after_refusal(
         ],
     };
     if work.selection.limit.is_some() {
-        lines.push("  With that, --limit lets each run ask further nodes.".to_owned());
+        lines.push(
+            "  With --except, --limit applies to each run, so every run reaches more nodes."
+                .to_owned(),
+        );
     }
     lines
 }

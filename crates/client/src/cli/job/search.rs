@@ -85,13 +85,13 @@ pub(in crate::cli) fn add_search<'a>(
     let unmatched = job.settle(&reach.unmatched, Reason::Unmatched)?;
     if !unmatched.is_empty() {
         session.console.say(&format!(
-            "These nodes do not match, and leave the job; check those that were rebuilt, and may lack their facts: {}",
+            "These nodes do not match the filter, so the job leaves them out. Check any that were rebuilt, because they may lack their facts: {}",
             some_nodes(unmatched.iter().map(Identity::as_str), NAMED)
         ));
         if let Some(path) = job.path().filter(|_| job.is_named()) {
             let file = path.to_string_lossy();
             session.console.say(&format!(
-                "  To ask one that matches later, replace --job with: --except {} -I NODE",
+                "  If one of them matches later, send it the request by replacing --job with: --except {} -I NODE",
                 quoted(&file)
             ));
         }
@@ -110,11 +110,11 @@ fn report_lack_of_lists(job: &Job, reach: &Reach, session: &mut Session<'_>) {
         return;
     };
     if reach.shortfall.is_strict {
-        session.console.warn(&format!(
-            "{cause}, so the job stays open; to finish it without one, omit --strict"
-        ));
+        session
+            .console
+            .warn(&format!("{cause}, so the job stays open; to finish it anyway, omit --strict"));
     } else if reach.coverage != Coverage::Unknown {
-        session.note(&format!("{cause}, so the job may finish without nodes that are down"));
+        session.note(&format!("{cause}, so the job may finish without nodes that are offline"));
     }
 }
 

@@ -4,7 +4,9 @@ use antiphon_output::human;
 use antiphon_wire::Identity;
 use clap::{ArgGroup, Args};
 
-use super::{JobArgs, end_interrupted_runs, named_nodes, report_hold, some_names};
+use super::{
+    JobArgs, end_interrupted_runs, named_nodes, open, report_hold, report_undos, some_names,
+};
 use crate::cli::CommandError;
 use crate::console::Console;
 use crate::environment::Environment;
@@ -20,28 +22,31 @@ pub struct DismissArgs {
     /// The job, and the output options.
     #[command(flatten)]
     pub job: JobArgs,
-    /// The nodes to go on without
+    /// The nodes to leave out
     #[arg(value_name = "NODE", group = "what")]
     pub nodes: Vec<String>,
-    /// All nodes that have failed
+    /// All failed nodes, but not the undone ones
     #[arg(long, group = "what")]
     pub failed: bool,
-    /// All nodes that have passed the steps that they got from a playbook that ended early
+    /// All nodes whose steps were only undone
+    #[arg(long, group = "what")]
+    pub undone: bool,
+    /// All nodes that completed only part of a playbook
     #[arg(long, group = "what")]
     pub passed: bool,
-    /// All nodes that were asked and have not answered
+    /// All nodes that were sent the request and have not replied
     #[arg(long, group = "what")]
     pub silent: bool,
     /// All nodes whose task has no known result
     #[arg(long, group = "what")]
     pub running: bool,
-    /// All nodes that have not been asked yet
+    /// All nodes that have not been sent the request yet
     #[arg(long, group = "what")]
     pub missed: bool,
-    /// Those of the missed nodes that were absent during a search with a filter
+    /// The missed nodes that may not match the filter, because they were offline during discovery
     #[arg(long, group = "what")]
     pub may_not_match: bool,
-    /// This region: the search in it, and all its nodes that are not done
+    /// Stop searching this region, and leave out all its nodes that are not done
     #[arg(long, value_name = "REGION", group = "what")]
     pub region: Option<String>,
 }
@@ -54,7 +59,7 @@ impl DismissArgs {
         environment: &Environment,
     ) -> Result<(), CommandError> {
         let name: JobName = self.job.name.parse()?;
-        let mut job = Job::load_by_name(folder, &name)?;
+        let mut job = open(folder, &name, environment)?;
         let nodes = self.chosen(&job)?;
         if nodes.iter().any(|node| job.progress().state(node) == Some(State::Silent)) {
             end_interrupted_runs(&mut job, "jobs dismiss", environment)?;
@@ -70,14 +75,14 @@ impl DismissArgs {
             let count = human::count(nodes.len() as u64, "node");
             console.say(&format!("Dismissed {count} from job {name}: {}", some_names(&nodes)));
         } else if self.region.is_none() {
-            console.say(&format!("Job {name} has no open node of that kind"));
+            console.say(&format!("Job {name} has no such node, so nothing was dismissed"));
         }
         report_hold(&job, was_held, console);
-        if let Some(summary) = job.summary() {
-            console.say(&format!("Job {name} has {}; left: {}", summary.done(), summary.left()));
-        }
+        report_undos(&job, console);
+        report_standing(&job, console);
+        drop(job);
         if self.job.format.is_document() {
-            self.job.show(folder, console)?;
+            self.job.show(folder, console, environment)?;
         }
         Ok(())
     }
@@ -89,6 +94,7 @@ impl DismissArgs {
         }
         let is_chosen = |state| match state {
             State::Failed => self.failed,
+            State::Undone => self.undone,
             State::Passed => self.passed,
             State::Silent => self.silent,
             State::Running => self.running,
@@ -97,9 +103,28 @@ impl DismissArgs {
             State::Done | State::LeftOut(_) => false,
         };
         let mut nodes = named_nodes(&self.nodes, job, "jobs dismiss", |_| None)?;
-        nodes.retain(|node| job.progress().state(node).is_some_and(State::is_open));
+        nodes.retain(|node| job.progress().is_open(node));
         nodes.extend(job.progress().in_states(is_chosen).cloned());
         Ok(nodes)
+    }
+}
+
+/// Prints what is left of a job.
+fn report_standing(job: &Job, console: &mut Console) {
+    let Some(summary) = job.summary() else { return };
+    let name = &summary.name;
+    if summary.finished {
+        return console.say(&format!("Job {name} is finished: {}", summary.result()));
+    }
+    console.say(&format!(
+        "Job {name} is not finished: {}; left: {}",
+        summary.done(),
+        summary.left()
+    ));
+    // Without this step, a rollout does not continue after its failed nodes have been dismissed.
+    if summary.undone > 0 && summary.undone == summary.counts.failed {
+        console
+            .say(&format!("  To repeat all steps on the undone nodes: antiphon jobs retry {name}"));
     }
 }
 
@@ -108,7 +133,7 @@ fn nodes_of_region(region: &str, job: &Job) -> Result<Vec<Identity>, CommandErro
     let nodes = if region == UNKNOWN_REGION { Vec::new() } else { job.open_nodes_in(region) };
     let progress = job.progress();
     let problem = if progress.scope == Scope::Everywhere {
-        "no run has fixed the regions of the job yet; let one do so, if need be with --allow-missing-regions"
+        "the job does not know its regions yet; run its command first, with --allow-missing-regions if it is a playbook"
             .to_owned()
     } else if progress.scope.contains(region)
         || !nodes.is_empty()
@@ -117,7 +142,7 @@ fn nodes_of_region(region: &str, job: &Job) -> Result<Vec<Identity>, CommandErro
         return Ok(nodes);
     } else {
         let left = job.summary().map(|summary| summary.left()).unwrap_or_default();
-        format!("the job waits for nothing in {region:?}; left: {left}")
+        format!("the job is not waiting for anything in {region:?}; left: {left}")
     };
     Err(CommandError::Option { option: "--region", problem })
 }

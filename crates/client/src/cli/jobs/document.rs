@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use antiphon_playbook::HERE;
 use antiphon_wire::Identity;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::job::{Content, JobSummary, Reason, State, date, now_ms};
+use crate::job::{Content, JobSummary, Progress, Reason, State, date, now_ms};
 
 /// The stored jobs of this user on this machine, the latest first.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -55,6 +56,10 @@ pub(super) struct ListedJob {
     pub(super) finished_at: Option<String>,
     /// The runs of a playbook that have not ended. Their nodes count as silent.
     pub(super) runs: Vec<String>,
+    /// The id of the process that is working on the job; null if there is none, or if the system does not
+    /// name it.
+    #[schemars(extend("$comment" = "since 0.8.0"))]
+    pub(super) locked_by: Option<u32>,
     /// Both users, for people.
     #[serde(skip)]
     pub(super) users: Option<String>,
@@ -87,6 +92,16 @@ struct Nodes<'a> {
     /// The failed and passed nodes by their shortened message, which is untrusted text for people.
     #[schemars(extend("$comment" = "since 0.7.0"))]
     messages: BTreeMap<&'a str, Vec<&'a str>>,
+    /// The failed nodes that have not failed themselves: a playbook has only undone their steps.
+    #[schemars(extend("$comment" = "since 0.8.0"))]
+    undone: Vec<&'a str>,
+    /// The nodes, in any state, on which a step could not be undone, by the run for antiphon playbook undo.
+    /// An empty name is this machine.
+    #[schemars(extend("$comment" = "since 0.8.0"))]
+    not_undone: BTreeMap<&'a str, Vec<&'a str>>,
+    /// The failed, silent and running nodes by the id of their task, for antiphon tasks status.
+    #[schemars(extend("$comment" = "since 0.8.0"))]
+    tasks: BTreeMap<&'a str, Vec<&'a str>>,
 }
 
 /// The nodes that a job leaves out.
@@ -103,7 +118,11 @@ struct LeftOut<'a> {
 }
 
 impl ListedJob {
-    pub(super) fn new(file: &Path, Content { header, progress }: &Content) -> Self {
+    pub(super) fn new(
+        file: &Path,
+        Content { header, progress }: &Content,
+        locked_by: Option<u32>,
+    ) -> Self {
         let definition = header.definition();
         let user = definition.map(|definition| &definition.user);
         let now_ms = now_ms();
@@ -119,25 +138,31 @@ impl ListedJob {
             expired: definition.is_some_and(|definition| definition.is_expired(now_ms)),
             finished_at: progress.finished_ms.map(date),
             runs: progress.runs.iter().cloned().collect(),
+            locked_by,
             users: user.map(|user| user.describe()),
         }
     }
 }
 
 impl<'a> JobDocument<'a> {
-    pub(super) fn new(file: &Path, content: &'a Content) -> Self {
-        let progress = &content.progress;
+    pub(super) fn new(job: ListedJob, progress: &'a Progress) -> Self {
         let names = |wanted: &dyn Fn(State) -> bool| {
             progress.in_states(wanted).map(Identity::as_str).collect()
         };
         let in_state = |wanted| names(&|state| state == wanted);
-        let messages = progress.messages.group(progress.in_states(State::is_open)).into_iter();
-        let messages = messages.filter_map(|(message, nodes)| {
-            Some((message?, nodes.into_iter().map(Identity::as_str).collect()))
+        let [messages, tasks] = [&progress.messages, &progress.tasks].map(|labels| {
+            let groups = labels.group(progress.in_states(State::is_open)).into_iter();
+            groups.filter_map(|(text, nodes)| {
+                Some((text?, nodes.into_iter().map(Identity::as_str).collect()))
+            })
+        });
+        let not_undone = progress.undos.open.iter().map(|left| {
+            let host = left.on_this_host.then_some(HERE).into_iter();
+            (left.run.as_str(), host.chain(left.nodes.iter().map(Identity::as_str)).collect())
         });
         let nodes = Nodes {
             done: in_state(State::Done),
-            failed: in_state(State::Failed),
+            failed: names(&|state| matches!(state, State::Failed | State::Undone)),
             silent: in_state(State::Silent),
             running: in_state(State::Running),
             missed: names(&State::is_waiting),
@@ -151,7 +176,10 @@ impl<'a> JobDocument<'a> {
                 unexported: in_state(State::LeftOut(Reason::Unexported)),
             },
             messages: messages.collect(),
+            undone: in_state(State::Undone),
+            not_undone: not_undone.collect(),
+            tasks: tasks.collect(),
         };
-        Self { job: ListedJob::new(file, content), nodes }
+        Self { job, nodes }
     }
 }

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use antiphon_output::human;
+use antiphon_output::{human, quoted};
 use antiphon_wire::Identity;
 use clap::Args;
 
-use super::{JobArgs, end_interrupted_runs, named_nodes, some_names};
+use super::{
+    JobArgs, end_interrupted_runs, named_nodes, open, report_hold, report_undos, some_names,
+};
 use crate::cli::CommandError;
 use crate::console::Console;
 use crate::environment::Environment;
@@ -18,10 +20,10 @@ pub struct RetryArgs {
     /// The job, and the output options.
     #[command(flatten)]
     pub job: JobArgs,
-    /// The nodes that have failed [default, without --silent]
+    /// The nodes that have failed, and those whose steps were undone [default, without --silent]
     #[arg(long)]
     pub failed: bool,
-    /// The nodes whose result is not known; they may have acted already
+    /// The silent and running nodes; they may have run the action already
     #[arg(long)]
     pub silent: bool,
 }
@@ -33,7 +35,7 @@ pub struct RetryNodesArgs {
     /// The job, and the states of its nodes.
     #[command(flatten)]
     pub retry: RetryArgs,
-    /// The nodes to ask once more; the job must have asked them, and they must not be done
+    /// The nodes that repeat the action; they must have been sent the request before, and must not be done
     #[arg(value_name = "NODE", conflicts_with_all = ["failed", "silent"])]
     pub nodes: Vec<String>,
 }
@@ -48,12 +50,17 @@ impl RetryArgs {
         environment: &Environment,
     ) -> Result<(), CommandError> {
         let name: JobName = self.job.name.parse()?;
-        let mut job = Job::load_by_name(folder, &name)?;
+        let mut job = open(folder, &name, environment)?;
         let (nodes, option) = if names.is_empty() {
             (self.by_state(&job), "--silent")
         } else {
-            let refusal =
-                |node: &Identity| (!job.progress().was_asked(node)).then_some("has not been asked");
+            let refusal = |node: &Identity| {
+                if job.progress().state(node) == Some(State::Done) {
+                    Some("is done")
+                } else {
+                    (!job.progress().was_asked(node)).then_some("has not been sent the request yet")
+                }
+            };
             (named_nodes(names, &job, "jobs retry", refusal)?, "jobs retry")
         };
         if self.silent || nodes.iter().any(|node| job.progress().is_unanswered(node)) {
@@ -69,27 +76,51 @@ impl RetryArgs {
             console.say(&format!("Job {name} has no node to retry in that state"));
         } else {
             let (count, names) = (human::count(nodes.len() as u64, "node"), some_names(&nodes));
-            console.say(&format!("The next run of job {name} asks {count} once more: {names}"));
+            let effect = if job.is_playbook() {
+                "repeats all steps of the playbook on"
+            } else {
+                "sends the request again to"
+            };
+            console.say(&format!("The next run of job {name} {effect} {count}: {names}"));
         }
-        super::report_hold(&job, was_held, console);
-        if !name.is_generated() && job.definition().is_some_and(|it| it.is_expired(now_ms())) {
-            console.say("The job has expired, so that run needs --except with its file");
-        }
+        report_hold(&job, was_held, console);
+        report_undos(&job, console);
+        advice_on_next_run(&job, &name).iter().for_each(|line| console.say(line));
+        drop(job);
         if self.job.format.is_document() {
-            self.job.show(folder, console)?;
+            self.job.show(folder, console, environment)?;
         }
         Ok(())
     }
 
     fn by_state(&self, job: &Job) -> Vec<Identity> {
         let is_chosen = |state| match state {
-            State::Failed => self.failed || !self.silent,
+            State::Failed | State::Undone => self.failed || !self.silent,
             State::Silent | State::Running => self.silent,
             State::Done | State::Passed | State::Missed | State::Absent | State::LeftOut(_) => {
                 false
             }
         };
         job.progress().in_states(is_chosen).cloned().collect()
+    }
+}
+
+/// Returns the option for the next run, if the job's original command would not continue it.
+fn advice_on_next_run(job: &Job, name: &JobName) -> Option<String> {
+    let with_file = format!("--except {} --strict", quoted(&job.path()?.to_string_lossy()));
+    // A file of 0.5.0 has no selection to compare with that of `--job`.
+    let needs_file = job.definition().is_none_or(|definition| definition.is_expired(now_ms()));
+    match (name.is_generated(), needs_file) {
+        (false, false) => None,
+        (false, true) => Some(format!(
+            "The job has expired, so in that run replace --job and any --expires with: {with_file}"
+        )),
+        (true, false) => {
+            Some(format!("To start that run, repeat the job's command with: --job {name}"))
+        }
+        (true, true) => {
+            Some(format!("To start that run, repeat the job's command with: {with_file}"))
+        }
     }
 }
 

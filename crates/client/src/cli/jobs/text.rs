@@ -13,7 +13,7 @@ use crate::render::Style;
 use crate::text::clean;
 
 /// The states in the order in which they are shown. Those that need a person come last, above the steps.
-const HEADINGS: [(State, &str); 11] = [
+const HEADINGS: [(State, &str); 12] = [
     (State::Done, "done"),
     (State::LeftOut(Reason::Listed), "left out by --except"),
     (State::LeftOut(Reason::Dismissed), "left out, dismissed"),
@@ -23,6 +23,7 @@ const HEADINGS: [(State, &str); 11] = [
     (State::Missed, "missed"),
     (State::Running, "running"),
     (State::Passed, "passed the steps that they got"),
+    (State::Undone, "undone"),
     (State::Silent, "silent"),
     (State::Failed, "failed"),
 ];
@@ -44,8 +45,14 @@ pub(super) fn table(jobs: &[ListedJob], style: Style) -> String {
     render::table(&table, style.screen())
 }
 
-/// Returns the properties of a job, its nodes by state, and the next steps.
-pub(super) fn details(job: &ListedJob, progress: &Progress, style: Style) -> String {
+/// Returns the properties of a job, its nodes by state, and the next steps. `running` is the run of a
+/// playbook that a process is executing.
+pub(super) fn details(
+    job: &ListedJob,
+    progress: &Progress,
+    running: Option<&str>,
+    style: Style,
+) -> String {
     let summary = &job.summary;
     let list =
         |regions: &[String]| Cell::optional((!regions.is_empty()).then(|| regions.join(", ")));
@@ -65,7 +72,7 @@ pub(super) fn details(job: &ListedJob, progress: &Progress, style: Style) -> Str
     properties.extend([("left", left(job).into()), ("file", summary.file.as_str().into())]);
     let mut text: String =
         HEADINGS.iter().map(|(state, title)| nodes(progress, *state, title)).collect();
-    let steps = next_steps(job, progress);
+    let steps = in_progress(job, running).unwrap_or_else(|| next_steps(job, progress));
     if !steps.is_empty() {
         writeln!(text, "\n{}", steps.join("\n")).ok();
     }
@@ -94,7 +101,9 @@ fn nodes(progress: &Progress, state: State, title: &str) -> String {
 
 fn left(job: &ListedJob) -> String {
     let left = job.summary.left();
-    if job.expired {
+    if job.locked_by.is_some() && !job.summary.finished {
+        format!("{left} (in progress)")
+    } else if job.expired {
         format!("{left} (expired)")
     } else if job.summary.held_by.is_some() {
         format!("{left} (held)")
@@ -103,6 +112,23 @@ fn left(job: &ListedJob) -> String {
     } else {
         left
     }
+}
+
+/// Describes the command that is working on an unfinished job. The usual steps would be refused meanwhile.
+fn in_progress(job: &ListedJob, running: Option<&str>) -> Option<Vec<String>> {
+    let process = job.locked_by.map_or_else(String::new, |process| format!(" (process {process})"));
+    if let Some(run) = running {
+        return Some(vec![
+            format!("Run {run} is in progress{process}. Its nodes count as silent until it ends."),
+            format!("To see its progress: antiphon playbook show {run}"),
+            format!("To stop it, which undoes its completed steps: antiphon playbook stop {run}"),
+        ]);
+    }
+    (job.locked_by.is_some() && !job.summary.finished).then(|| {
+        vec![format!(
+            "A command is working on this job{process}. Nodes count as silent or running until it has stored their results."
+        )]
+    })
 }
 
 fn next_steps(job: &ListedJob, progress: &Progress) -> Vec<String> {

@@ -198,7 +198,7 @@ impl RunPlaybookArgs {
         session: &mut Session<'_>,
         environment: &Environment,
     ) -> Result<Exit, PlaybookError> {
-        let mut open = finish::open(&prepared, Access::Append, session).await?;
+        let mut open = finish::open(&prepared, Access::Append, session, environment).await?;
         let context = SearchContext {
             folder: &prepared.folder,
             own_region: own_region(&self.connect, &prepared, environment)?,
@@ -358,7 +358,7 @@ impl Running {
         drop(driver);
         let outcome = driven.map_err(failed)?;
         let mut report = report(&folder, &begun, &playbook)?;
-        finish::add_results(&mut job, &playbook, &mut report, session.console);
+        finish::add_results(&mut job, &playbook, &mut report, &folder.store(), session.console);
         let result =
             super::show::conclude(&report, &folder, &outcome, screen.format(), session.console);
         let ended = Ended { report: &report, omitted: folder.omitted()?, result };

@@ -28,10 +28,12 @@ pub(super) enum PlaybookError {
     #[error("node set {set}: {detail}")]
     Nodes { set: String, detail: String },
     /// A region that may have nodes of a node set was not reached.
-    #[error(
-        "node set {set} may lack nodes of other regions; to go on without them, add --allow-missing-regions {allow}"
-    )]
-    Unreached { set: String, allow: String },
+    #[error("node set {set} may lack nodes of other regions{}", advice_to_allow(allow.as_deref()))]
+    Unreached {
+        set: String,
+        /// The regions to allow. `None` if that would not help, because a job has no other node left.
+        allow: Option<String>,
+    },
     /// The nodes cannot be divided into waves.
     #[error("step {step:?}, rollout: {detail}")]
     Waves { step: String, detail: String },
@@ -53,6 +55,12 @@ pub(super) enum PlaybookError {
     /// An error that every command may return.
     #[error(transparent)]
     Command(#[from] CommandError),
+}
+
+fn advice_to_allow(regions: Option<&str>) -> String {
+    regions.map_or_else(String::new, |regions| {
+        format!("; to run the playbook on the other nodes, add --allow-missing-regions {regions}")
+    })
 }
 
 impl From<io::Error> for PlaybookError {
@@ -84,7 +92,9 @@ impl PlaybookError {
             Self::Drive { run, source } => {
                 let next = match source {
                     DriveError::Doubt { .. } => {
-                        format!("add --after-crash again or skip: antiphon playbook resume {run}")
+                        format!(
+                            "to repeat or skip that step on these nodes, add --after-crash again or --after-crash skip to: antiphon playbook resume {run}"
+                        )
                     }
                     DriveError::Store(_)
                     | DriveError::Journal(_)

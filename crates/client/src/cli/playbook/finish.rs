@@ -4,6 +4,7 @@
 //! asked before its first step, and stores their results at its end.
 
 mod results;
+mod review;
 
 use antiphon_errors::Exit;
 use antiphon_output::quoted;
@@ -12,6 +13,7 @@ use antiphon_wire::Identity;
 use serde_json::json;
 
 use self::results::Results;
+pub(in crate::cli) use self::review::{review_content, review_job};
 use super::PlaybookError;
 use super::begin::Prepared;
 use super::intent::requests_to_nodes;
@@ -34,6 +36,7 @@ pub(super) async fn open(
     prepared: &Prepared,
     access: Access,
     session: &mut Session<'_>,
+    environment: &Environment,
 ) -> Result<OpenJob, PlaybookError> {
     let Prepared { playbook, inputs, .. } = prepared;
     if !is_repeatable(playbook) && job::given_option(session.client) == Some(job::JOB) {
@@ -49,7 +52,9 @@ pub(super) async fn open(
         has_secrets: compared.len() < inputs.len(),
         inputs: Inputs { compared: json!([compared, requests]), all: json!([inputs, requests]) },
     };
-    Ok(job::open(work, access, session).await?)
+    let mut open = job::open(work, access, session).await?;
+    review_job(&mut open.job, environment).map_err(CommandError::from)?;
+    Ok(open)
 }
 
 /// Returns true if a later run can finish the job of a playbook. It would choose further nodes for a
@@ -125,7 +130,7 @@ pub(super) fn reopen(
         Err(error) => one_line(&error),
     };
     console.warn(&format!(
-        "the answers of this run are not stored: {cause}; see them with antiphon playbook show"
+        "the results of this run are not stored in its job: {cause}; see them with antiphon playbook show"
     ));
     Ok(Job::default())
 }
@@ -154,15 +159,24 @@ pub(super) fn add_results(
     job: &mut Job,
     playbook: &Playbook,
     report: &mut Report,
+    store: &Store,
     console: &mut Console,
 ) {
     let results = Results::of(playbook, report);
-    if let Err(error) =
-        job.end_run(&report.run, results.to_blame(), |node| results.of_node(node.as_str()))
-    {
+    let ended = job.end_run(&report.run, results.to_blame(), |node| results.of_node(node.as_str()));
+    if let Err(error) = ended.and_then(|()| job.add_review(review::review(job.progress(), store))) {
         console.warn(&one_line(&error));
     }
     report.job = job.summary();
+}
+
+/// Notes in the job of an ended run that its steps have been undone. Ignores errors, because the next
+/// command that opens the job reviews it again.
+pub(super) fn note_undo(omitted: &Omitted, environment: &Environment) {
+    let job = omitted.job_file.as_ref().and_then(|path| Job::load(path, Access::Append).ok());
+    if let Some(mut job) = job {
+        review_job(&mut job, environment).and_then(|()| job.close()).ok();
+    }
 }
 
 /// The end of a run.

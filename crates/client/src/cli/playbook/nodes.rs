@@ -22,7 +22,7 @@ use crate::cli::{
 };
 use crate::client::Client;
 use crate::discovery::Wanted;
-use crate::job::Job;
+use crate::job::{Job, Scope};
 use crate::limit::{Limit, Pick};
 use crate::playbook::{Fleet, Name, Playbook, some_nodes};
 use crate::program::{Program, Variables};
@@ -97,6 +97,15 @@ pub(super) fn used_sets(playbook: &Playbook) -> Vec<(&String, &NodeSet)> {
     playbook.nodes.iter().filter(|(name, _)| used.contains(name)).collect()
 }
 
+/// Returns true if a run that accepts missing regions could begin its job, or change a further node.
+fn can_change_any(job: &Job, found: &[Identity]) -> bool {
+    let progress = job.progress();
+    !job.is_named()
+        || progress.scope == Scope::Everywhere
+        || progress.retried().next().is_some()
+        || found.iter().any(|node| progress.state(node).is_none() || !job.excludes(node))
+}
+
 /// Finds all nodes that the steps of a playbook use.
 pub(super) async fn find_nodes(
     playbook: &Playbook,
@@ -117,6 +126,7 @@ pub(super) async fn find_nodes(
         let Members { collective, mut nodes, mut silent, mut duplicates, mut reach, is_unsearched } =
             one_set(sought, context, session).await?;
         if let Some(allow) = reach.shortfall.regions_to_allow() {
+            let allow = can_change_any(&open.job, &nodes).then_some(allow);
             return Err(PlaybookError::Unreached { set: name.clone(), allow });
         }
         if !is_unsearched
@@ -141,7 +151,7 @@ pub(super) async fn find_nodes(
         if !silent.is_empty() {
             let names = some_nodes(silent.iter().map(Identity::as_str), NAMED);
             session.console.warn(&format!(
-                "ignored nodes that do not answer: {names}; check them and their names"
+                "skipped nodes that do not reply: {names}; check them and their names"
             ));
         }
         let mut count = nodes.len();

@@ -162,7 +162,7 @@ impl PlanArgs {
         let prepared = Prepared::new(&self.file, &self.tasks, config, environment).await?;
         let mut client = client(&self.connect, console, environment).await?;
         let session = &mut Session::new(&mut client, console);
-        let mut open = finish::open(&prepared, Access::Read, session).await?;
+        let mut open = finish::open(&prepared, Access::Read, session, environment).await?;
         let context = SearchContext {
             folder: &prepared.folder,
             own_region: own_region(&self.connect, &prepared, environment)?,

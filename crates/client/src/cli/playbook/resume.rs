@@ -116,11 +116,8 @@ impl ResumeArgs {
             TasksFromArgs { server: begun.way.server.clone(), modules: begun.way.modules.clone() };
         let tasks = tasks.source(&playbook, &client.config, environment).await?;
         // A run that has ended has released its remaining nodes, and later runs may have asked them.
-        let job = if done {
-            Job::default()
-        } else {
-            finish::reopen(&folder.omitted()?, &begun, console)?
-        };
+        let omitted = folder.omitted()?;
+        let job = if done { Job::default() } else { finish::reopen(&omitted, &begun, console)? };
         // Another run of the same job has failed since this one was interrupted.
         if job.progress().hold.is_some() && purpose == TakeoverPurpose::GoOn {
             let session = &mut Session::new(&mut client, console);
@@ -142,6 +139,9 @@ impl ResumeArgs {
             ],
         });
         let exit = exit.await;
+        if done {
+            finish::note_undo(&omitted, environment);
+        }
         client.close().await;
         drop(lock);
         exit

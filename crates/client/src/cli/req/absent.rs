@@ -73,7 +73,7 @@ pub(super) async fn take(
     }
     found.reach.examine_last_request(Audience::Selected, purpose, session).await;
     session.console.warn(&format!(
-        "listed nodes that answer no ping are not asked: {}; finish the job when they are back",
+        "the request is not sent to listed nodes that do not reply to a ping: {}; finish the job when they are back",
         absent.len()
     ));
     Ok(absent)

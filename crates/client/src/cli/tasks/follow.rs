@@ -4,9 +4,12 @@ use indicatif::ProgressBar;
 
 use super::super::{CommandError, FormatArgs, Verdict};
 use crate::cli::progress::new_bar;
+use crate::cli::region::LOCAL;
 use crate::cli::session::Session;
 use crate::cli::view::{Fleet, View, mention_failures};
+use crate::client::Client;
 use crate::console::Console;
+use crate::missed::UNKNOWN_REGION;
 use crate::render::{Context, TaskRun};
 use crate::tasks::{Event, Outcome, State, TaskId};
 
@@ -65,6 +68,26 @@ pub(super) struct Display<'a> {
     pub(super) grouping: Option<(&'a View, &'a Fleet<'a>)>,
 }
 
+/// Returns each outcome with the region that the node's replies or the region's node list show. The region
+/// of any other node is unknown, unless there is no sign of regions at all.
+fn with_regions<'a>(
+    outcomes: &'a [Outcome],
+    own_region: &str,
+    context: &Context,
+    client: &Client,
+) -> Vec<(String, &'a Outcome)> {
+    let listed = context.missed.regions_by_node();
+    let has_regions = own_region != LOCAL
+        || !context.missing.regions.is_empty()
+        || outcomes.iter().any(|outcome| client.region(outcome.node.as_str()).is_some());
+    let region = |node: &str| {
+        let own = (client.is_local(node) || !has_regions).then_some(own_region);
+        let known = client.region(node).or(own).or_else(|| listed.get(node).copied());
+        known.unwrap_or(UNKNOWN_REGION).to_owned()
+    };
+    outcomes.iter().map(|outcome| (region(outcome.node.as_str()), outcome)).collect()
+}
+
 /// Prints the output of nodes and a summary. If tasks are still running, also prints the command
 /// that shows their state later.
 pub(super) async fn report(
@@ -74,10 +97,8 @@ pub(super) async fn report(
     display: Display<'_>,
     session: &mut Session<'_>,
 ) -> Result<Verdict, CommandError> {
-    let client = &*session.client;
-    let region = |outcome: &Outcome| client.region(outcome.node.as_str()).unwrap_or(own_region);
-    let placed = outcomes.iter().map(|outcome| (region(outcome).to_owned(), outcome));
-    let run = TaskRun { id, outcomes: placed.collect() };
+    let placed = with_regions(outcomes, own_region, &display.context, session.client);
+    let run = TaskRun { id, outcomes: placed };
     let count = |state| outcomes.iter().filter(|outcome| outcome.state == state).count();
     let running = count(State::Running);
     if display.format.is_document() {
@@ -105,7 +126,8 @@ pub(super) async fn report(
         ));
         console.say(&format!("  antiphon tasks status {id}"));
     }
-    Ok(match (outcomes.len(), count(State::Silent), count(State::Succeeded)) {
+    let unreported = outcomes.iter().filter(|outcome| outcome.is_unreported()).count();
+    Ok(match (outcomes.len(), count(State::Silent) - unreported, count(State::Succeeded)) {
         (all, _, good) if all == good => Verdict::Good,
         (all, silent, _) if all == silent => Verdict::Nobody,
         _ => Verdict::Partial,

@@ -95,7 +95,10 @@ impl Fleet<'_> {
                         tasks::State::Running => census.add(node, Status::Running),
                         tasks::State::Failed => census.add(node, Status::Failed(&outcome.reason)),
                         tasks::State::NotRun => census.add(node, Status::NotRun(&outcome.reason)),
-                        tasks::State::Silent => census.add(node, Status::Silent),
+                        tasks::State::Silent => {
+                            let refusal = outcome.reason.strip_prefix(tasks::UNREPORTED);
+                            census.add(node, refusal.map_or(Status::Silent, Status::Unreported));
+                        }
                     }
                 }
             }
@@ -176,7 +179,7 @@ fn add_job<'c>(client: &'c Client, locate: impl Fn(&'c str) -> Node<'c>, census:
                 Status::LeftOut
             }
             Some(State::Done) => Status::DoneEarlier,
-            Some(State::Failed | State::Passed) => {
+            Some(State::Failed | State::Undone | State::Passed) => {
                 Status::FailedEarlier(progress.messages.of(node).unwrap_or_default())
             }
             Some(State::Silent) => Status::Silent,

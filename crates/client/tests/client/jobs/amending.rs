@@ -34,7 +34,7 @@ async fn retried_node_is_asked_without_the_filter_unless_it_is_excepted() {
     for node in NODES {
         machines::with(node, |machine| (machine.is_broken, machine.is_changed) = (false, true));
     }
-    assert_ends(&site.jobs("retry x").await, 0, "asks 2 nodes once more: b, c");
+    assert_ends(&site.jobs("retry x").await, 0, "sends the request again to 2 nodes: b, c");
 
     site.set_power("b", false);
     assert_ends(&site.run(LINE, &[&site.write("spare", "c\n")]).await, 1, "left: 1 missed\n");
@@ -87,11 +87,11 @@ async fn wrong_names_change_nothing() {
     for (arguments, text) in [
         ("retry x a typo", "typo is not a node of the job"),
         ("retry x a b", "b is done"),
-        ("retry x a c", "c has not been asked"),
+        ("retry x a c", "c has not been sent the request"),
         ("retry x a d.far.us", "may still be on its way"),
         ("dismiss x a b", "b is done"),
         ("dismiss x a ../a", "../a is not a node of the job"),
-        ("dismiss x --region usa", "waits for nothing in \"usa\""),
+        ("dismiss x --region usa", "is not waiting for anything in \"usa\""),
     ] {
         assert_refused(&site.jobs(arguments).await, 64, text);
     }
@@ -109,7 +109,7 @@ async fn dismissed_nodes_are_printed_and_never_asked() {
     site.run(LINE, &[]).await;
 
     assert_ends(&site.jobs("dismiss x --may-not-match").await, 0, "Dismissed 1 node from job x: c");
-    assert_ends(&site.jobs("dismiss x a").await, 0, "2 done in eu, us; left: nothing");
+    assert_ends(&site.jobs("dismiss x a").await, 0, "is finished: 2 done in eu, us; 2 left out");
     site.set_power("c", true);
 
     let last = site.run(&format!("{LINE} --strict -j"), &[]).await;

@@ -120,16 +120,14 @@ async fn retried_node_runs_the_playbook_although_it_no_longer_matches() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_an_undo_before_the_end_of_its_steps_makes_a_node_fail() {
+async fn only_an_undo_before_the_end_of_its_steps_makes_a_node_undone() {
     let quiet = "{name: quiet, action: puppet.status, undo: {action: puppet.enable}}";
     let last = "{name: last, on: fleet, action: puppet.status}";
     let in_each_batch = rollout(0).replace("steps: [", &format!("steps: [{quiet}, "));
     let around_all = format!("{}, {}", quiet.replace("quiet,", "quiet, on: fleet,"), rollout(0));
-    for (steps, failed) in
-        [(in_each_batch, json!(["b"])), (around_all, json!(["a", "b", "d.far.us"]))]
-    {
+    for (steps, undone) in [(in_each_batch, json!([])), (around_all, json!(["a", "d.far.us"]))] {
         let (site, _) = failed_on_b(&format!("{steps}, {last}")).await;
-        assert_eq!(site.nodes_of("x").await["failed"], failed, "{steps}");
+        assert_eq!(site.nodes_of("x").await["undone"], undone, "{steps}");
     }
 }
 

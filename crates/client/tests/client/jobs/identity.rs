@@ -32,7 +32,11 @@ async fn task_is_continued_with_a_fresh_secret_and_a_new_default() {
     describe_task(&site, 2);
     site.set_power("c", true);
 
-    assert_refused(&site.run(&format!("{line} token=new size=3"), &[]).await, 64, "other inputs");
+    assert_refused(
+        &site.run(&format!("{line} token=new size=3"), &[]).await,
+        64,
+        "different inputs",
+    );
     assert_ends(&site.run(&format!("{line} token=new"), &[]).await, 2, "2 done");
 }
 
@@ -52,7 +56,7 @@ async fn playbook_is_continued_with_a_fresh_secret_only() {
     assert!(shown.contains("disk full") && !shown.contains("s3cret"), "{shown}");
     site.set_power("c", true);
 
-    assert_ends(&run("token=new size=large").await, 64, "other inputs");
+    assert_ends(&run("token=new size=large").await, 64, "different inputs");
     assert_ends(&run("token=new").await, 2, "2 done");
 }
 
@@ -61,11 +65,15 @@ async fn refusal_leads_to_the_file_and_not_to_another_name() {
     let (site, _) = Site::of_machines(&NODES).await;
     let line = format!("req puppet disable --nodes {}", site.write("list", "a\nb\n"));
     let named = format!("{line} --job x");
-    assert_ends(&site.run(&named, &[]).await, 0, "It belongs to the account root on this machine");
+    assert_ends(
+        &site.run(&named, &[]).await,
+        0,
+        "It is stored for the account root on this machine",
+    );
     site.write("list", "a\nb\nc\n");
 
     let refused = site.run(&named, &[]).await;
-    assert_refused(&refused, 64, "a job with another name would make its nodes act again");
+    assert_refused(&refused, 64, "under a new name its nodes would run the action again");
     let advice = refused.err.lines().find_map(|line| line.strip_prefix("  --except ")).unwrap();
     let file = advice.strip_suffix(" --strict").unwrap();
 

@@ -18,7 +18,7 @@ async fn same_line_exits_with_zero_only_when_all_have_acted() {
 
     assert_ends(&site.run(&line, &[]).await, 2, "Created job freeze");
     let allowed = site.run(&format!("{line} --allow-missing-regions us"), &[]).await;
-    assert_ends(&allowed, 1, "Continuing job freeze, which alice as root began at 20");
+    assert_ends(&allowed, 1, "Continuing job freeze, which alice as root started at 20");
     us.set(Us::Away);
     assert_ends(&site.run(&line, &[]).await, 1, "1 done in eu; left: us not reached");
 
@@ -45,7 +45,7 @@ async fn named_node_that_is_down_is_asked_when_it_returns() {
     let line = format!("{FREEZE} -I a -I b");
 
     assert_ends(&site.run(&line, &[]).await, 1, "left: 1 missed");
-    assert_ends(&site.run(&line, &[]).await, 1, "have not been asked yet: b\n");
+    assert_ends(&site.run(&line, &[]).await, 1, "has not been sent to these nodes yet: b\n");
     site.start(&[("b", good)]).await;
 
     assert_eq!(site.run(&line, &[]).await.code(), 0);
@@ -59,14 +59,14 @@ async fn other_work_is_refused_with_the_difference() {
     let list = site.write("list", "a\n");
     for (line, text) in [
         ("req puppet enable --job freeze -F role=web", "action is \"req puppet disable\", not"),
-        ("req puppet disable --job freeze -F role=web", "other inputs"),
+        ("req puppet disable --job freeze -F role=web", "different inputs"),
         (FREEZE, "it selects -F role=web in mcollective, not all nodes in mcollective"),
         (&format!("{FREEZE} -F role=web -C nginx"), "not -C nginx -F role=web"),
         (&format!("{FREEZE} -F role=web -T eu"), "not -F role=web in eu"),
         (&format!("{FREEZE} -F role=web --nodes {list}"), "a list of 1 node"),
         ("req puppet disable --job other --reply-to x", "--reply-to"),
         ("req puppet disable --job freeze.job", "its job is called freeze"),
-        ("req puppet disable --job ../other", "is not the name of a job"),
+        ("req puppet disable --job ../other", "is not a valid job name"),
         ("req puppet disable --job req-puppet-disable.0123abcd", "there is no job"),
     ] {
         assert_refused(&site.run(line, &[]).await, 64, text);
@@ -98,14 +98,18 @@ async fn failed_and_silent_nodes_are_asked_once_more_only_on_request() {
     let nodes = [("a", good as _), ("b", failing as _), ("mute", silent as _)];
     let (site, _) = Site::with_us(Us::Disconnected(0), &nodes).await;
     assert_eq!(site.run(FREEZE, &[]).await.code(), 2);
-    assert_ends(&site.run(FREEZE, &[]).await, 2, "have failed, and are not asked again: b\n");
+    assert_ends(
+        &site.run(FREEZE, &[]).await,
+        2,
+        "have failed and will not get the request again: b\n",
+    );
     let shown = site.jobs("show freeze -j").await.json();
     assert_eq!(
         (&shown["nodes"]["failed"], &shown["nodes"]["silent"]),
         (&json!(["b"]), &json!(["mute"]))
     );
 
-    assert_ends(&site.jobs("retry freeze").await, 0, "asks 1 node once more");
+    assert_ends(&site.jobs("retry freeze").await, 0, "sends the request again to 1 node");
     site.run(FREEZE, &[]).await;
     site.run(FREEZE, &[]).await;
     assert_eq!(site.acted(), ["a", "b", "b", "mute"]);

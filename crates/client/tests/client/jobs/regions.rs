@@ -27,7 +27,7 @@ async fn line_and_document_name_the_regions() {
 async fn removed_region_is_dismissed_instead_of_awaited() {
     let (site, us) = Site::of_machines(&["a"]).await;
     us.set(Us::Lost);
-    assert_ends(&site.run(LINE, &[]).await, 2, "Repeat this command later");
+    assert_ends(&site.run(LINE, &[]).await, 2, "Run this command again later");
 
     us.set(Us::Removed);
     let ended = site.run(LINE, &[]).await;
@@ -81,7 +81,7 @@ async fn job_that_has_met_no_gateway_searches_all_regions_when_one_answers() {
         site.start(&[("a", machine)]).await;
         let line = format!("{LINE} {options}");
         for _ in 0..2 {
-            assert_ends(&site.run(&line, &[]).await, code, "no gateway has");
+            assert_ends(&site.run(&line, &[]).await, code, "no gateway ");
         }
         assert_eq!(site.run(&format!("{LINE} --strict"), &[]).await.code(), 1);
         assert_eq!(site.run(&line, &[]).await.code(), code);

@@ -31,7 +31,7 @@ async fn first_search_fixes_found_and_missed_nodes() {
         "3 done in eu, us; left: 1 missed that may not match\n",
     );
     site.lists.forget("down.far.us");
-    assert_ends(&site.run(FREEZE, &[]).await, 1, "not been asked yet: down.far.us\n");
+    assert_ends(&site.run(FREEZE, &[]).await, 1, "when they return: down.far.us\n");
     site.connect(&["down.far.us"]).await;
 
     assert_ends(&site.run(FREEZE, &[]).await, 0, "4 done");
@@ -135,7 +135,7 @@ async fn stored_file_names_only_the_nodes_that_are_still_away() {
     site.connect(&["plain"]).await;
     site.lists.forget("down");
 
-    assert_ends(&site.run(line, &except).await, 0, "not been asked yet: down\n");
+    assert_ends(&site.run(line, &except).await, 0, "when they return: down\n");
     assert_eq!(site.run(&format!("{line} --strict"), &except).await.code(), 1);
     site.connect(&["down"]).await;
 

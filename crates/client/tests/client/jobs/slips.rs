@@ -43,7 +43,7 @@ async fn file_of_another_unfinished_job_is_refused() {
 
     assert_refused(&site.run(&two, &[&of_one]).await, 64, &of_two);
     let dated = site.run("req puppet disable message=today", &[&of_one]).await;
-    assert_ends(&dated, 2, "the job began with other inputs");
+    assert_ends(&dated, 2, "the job was created with different inputs");
 }
 
 #[tokio::test(start_paused = true)]
@@ -62,7 +62,11 @@ async fn killed_first_run_has_stored_its_batches() {
 async fn later_runs_name_a_failed_node() {
     let site = Site::with(&[("b", failing)]).await;
     let file = offered(&site.run(JOB, &[]).await).unwrap();
-    assert_ends(&site.run(JOB, &[&file]).await, 0, "have failed, and are not asked again: b\n");
+    assert_ends(
+        &site.run(JOB, &[&file]).await,
+        0,
+        "have failed and will not get the request again: b\n",
+    );
     assert_eq!(site.acted(), ["a.far.us", "b"]);
 }
 
@@ -132,7 +136,7 @@ async fn file_of_the_first_version_is_continued() {
     let file = site.write("old.job", &format!("{header}{{\"done\":[\"a.far.us\"]}}\n"));
 
     assert_eq!(site.run(JOB, &[&file]).await.code(), 2);
-    assert_ends(&site.run(JOB, &[&file]).await, 0, "are not asked again: c\n");
+    assert_ends(&site.run(JOB, &[&file]).await, 0, "will not get the request again: c\n");
 
     fs::write(&file, format!("{header}{{\"done\":[\"a.far.us\"")).unwrap();
     assert_refused(&site.run(JOB, &[&file]).await, 64, "it ends before its first record");

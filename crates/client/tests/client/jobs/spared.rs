@@ -83,7 +83,7 @@ async fn job_that_began_without_a_name_needs_its_list_for_missed_nodes() {
     let name = site.jobs("-j").await.json()["jobs"][0]["name"].as_str().unwrap().to_owned();
     site.connect(&["db2.far.us"]).await;
 
-    assert_refused(&site.run(&format!("{JOB} --job {name}"), &[]).await, 64, "give that list");
+    assert_refused(&site.run(&format!("{JOB} --job {name}"), &[]).await, 64, "pass that list");
     assert_eq!(site.acted(), ["web.far.us"]);
 }
 

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use antiphon_playbook::{HERE, Steps};
 use antiphon_wire::Identity;
 
-use crate::job::{NodeResult, State};
+use crate::job::{NodeResult, State, UNDONE_MESSAGE};
 use crate::playbook::{self, Answered, Playbook, Purpose, Report, Work};
+use crate::tasks::UNREPORTED;
 
 /// The results of the nodes of a run that has ended.
 pub(super) struct Results<'a> {
@@ -15,8 +16,8 @@ pub(super) struct Results<'a> {
     asked: BTreeMap<&'a str, Asked<'a>>,
     /// The nodes that a failed run has taken through all their steps.
     complete: BTreeSet<&'a str>,
-    /// The nodes on which a step could not be undone.
-    not_undone: BTreeSet<&'a str>,
+    /// The steps that could not be undone, by node.
+    not_undone: BTreeMap<&'a str, Vec<&'a str>>,
 }
 
 /// The requests that one node has got.
@@ -30,8 +31,11 @@ struct Asked<'a> {
 }
 
 impl Asked<'_> {
+    /// Returns true if the node has reported the result of its last step.
     fn has_answered(&self) -> bool {
-        self.steps.last().is_some_and(|(_, answer)| answer.status.is_some())
+        self.steps.last().is_some_and(|(_, answer)| {
+            answer.status.is_some() && !answer.message.starts_with(UNREPORTED)
+        })
     }
 
     fn has_passed(&self, wanted: &str) -> bool {
@@ -42,9 +46,7 @@ impl Asked<'_> {
     /// because for a failed condition it quotes the data of the answer.
     fn message(&self, reason: &str, run: &str) -> String {
         let mut steps = self.steps.iter().rev();
-        match steps
-            .find(|(step, _)| reason.strip_prefix(step).is_some_and(|it| it.starts_with(':')))
-        {
+        match steps.find(|(step, _)| is_about(reason, step)) {
             Some((step, answer)) if answer.status != Some(0) => {
                 format!("{step}: {}", answer.message)
             }
@@ -69,10 +71,17 @@ impl<'a> Results<'a> {
                 node.steps.push((&request.step, answer));
             }
         }
-        let not_undone = report.left.iter().flat_map(|left| &left.nodes).map(|node| &**node);
+        let mut not_undone: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for left in &report.left {
+            left.nodes.iter().for_each(|node| not_undone.entry(node).or_default().push(&left.step));
+        }
         let is_good = report.state == playbook::State::Good;
         let complete = if is_good { BTreeSet::new() } else { complete(playbook, report) };
-        Self { report, asked, complete, not_undone: not_undone.collect() }
+        Self { report, asked, complete, not_undone }
+    }
+
+    pub(super) fn has_asked(&self, node: &str) -> bool {
+        self.asked.contains_key(node)
     }
 
     pub(super) fn of_node(&self, node: &str) -> NodeResult {
@@ -85,17 +94,20 @@ impl<'a> Results<'a> {
         if self.report.unknown.contains_key(node) {
             State::Silent.into()
         } else if let Some(reason) = self.report.failed.get(node) {
-            if asked.has_answered() {
-                failed(&asked.message(reason, &self.report.run))
-            } else {
+            let mut not_undone = self.not_undone.get(node).into_iter().flatten();
+            if !asked.has_answered() {
                 State::Silent.into()
+            } else if let Some(step) = not_undone.find(|step| is_about(reason, step)) {
+                failed(&format!("{step}: the undo failed in run {}", self.report.run))
+            } else {
+                failed(&asked.message(reason, &self.report.run))
             }
-        } else if self.not_undone.contains(node) {
+        } else if self.not_undone.contains_key(node) {
             failed("a step could not be undone")
         } else if self.is_good() || self.complete.contains(node) {
             State::Done.into()
         } else if asked.has_undone {
-            failed("its steps were undone, because the run has failed or was stopped")
+            NodeResult { state: State::Undone, message: UNDONE_MESSAGE.to_owned() }
         } else if asked.has_answered() {
             let steps: Vec<_> = asked.steps.iter().map(|(step, _)| *step).collect();
             NodeResult { state: State::Passed, message: format!("steps: {}", steps.join(", ")) }
@@ -112,8 +124,8 @@ impl<'a> Results<'a> {
         }
         let has_failed = |node: &str| {
             if self.report.failed.is_empty() {
-                // The run was stopped, so only nodes whose steps it has undone count as failed.
-                self.of_node(node).state == State::Failed
+                // The run was stopped, so the user decides about the nodes whose steps it has undone.
+                matches!(self.of_node(node).state, State::Failed | State::Undone)
             } else {
                 self.report.failed.contains_key(node)
             }
@@ -125,6 +137,11 @@ impl<'a> Results<'a> {
     fn is_good(&self) -> bool {
         self.report.state == playbook::State::Good
     }
+}
+
+/// Returns true if the reason for a node's failure names this step.
+fn is_about(reason: &str, step: &str) -> bool {
+    reason.strip_prefix(step).is_some_and(|rest| rest.starts_with(':'))
 }
 
 /// Returns the nodes that a failed run has taken through all their steps, as a good run would have.

@@ -1,13 +1,22 @@
 //! Asks nodes for the results of tasks that earlier runs of a job have started.
 
+use std::collections::BTreeMap;
+
 use antiphon_wire::Identity;
 
 use crate::cli::CommandError;
 use crate::cli::session::Session;
 use crate::job::{Job, NodeResult, State};
 use crate::tasks::{self, Event, Outcome, Run, TaskId};
+use crate::text::some_nodes;
 
-/// Adds the results of the job's running and silent nodes, as far as these have one by now.
+/// The maximum number of different refusals to print for one task.
+const MESSAGES_SHOWN: usize = 10;
+/// The maximum number of nodes to name with each.
+const NAMED: usize = 10;
+
+/// Adds the results of the job's running and silent nodes, as far as these have one by now. A node that
+/// refuses or fails to report the state of its task keeps its stored state.
 pub(super) async fn add_results(
     job: &mut Job,
     run: &Run<'_>,
@@ -21,11 +30,21 @@ pub(super) async fn add_results(
         };
         let outcomes =
             tasks::look(session.client, &id, run.collective, &nodes, &mut trouble).await?;
+        let mut unreported: BTreeMap<String, Vec<Identity>> = BTreeMap::new();
         for outcome in outcomes {
             let has_started = job.progress().state(&outcome.node) == Some(State::Running);
-            if let Some(result) = result_of(&outcome, has_started, &id, run) {
+            let outcome = if has_started { outcome.after_start() } else { outcome };
+            if outcome.is_unreported() {
+                unreported.entry(outcome.reason).or_default().push(outcome.node);
+            } else if let Some(result) = result_of(&outcome, &id, run) {
                 job.set_late_result(outcome.node, result);
             }
+        }
+        let mask = tasks::secrets(run.inputs);
+        for (reason, nodes) in unreported.iter().take(MESSAGES_SHOWN) {
+            let nodes = some_nodes(nodes.iter().map(Identity::as_str), NAMED);
+            session.console.warn(&format!("task {id} on {nodes}: {}", mask.text(reason)));
+            job.note_unreported_task();
         }
         job.save()?;
     }
@@ -42,23 +61,16 @@ fn open_tasks(job: &Job) -> Vec<(TaskId, Vec<Identity>)> {
         .collect()
 }
 
-fn result_of(
-    outcome: &Outcome,
-    has_started: bool,
-    id: &TaskId,
-    run: &Run<'_>,
-) -> Option<NodeResult> {
+fn result_of(outcome: &Outcome, id: &TaskId, run: &Run<'_>) -> Option<NodeResult> {
     let message = match outcome.state {
         tasks::State::Succeeded => return Some(State::Done.into()),
         tasks::State::Running => return Some(State::Running.into()),
         tasks::State::Silent => return None,
         // The start may still be on its way to a node that has never confirmed it.
-        tasks::State::NotRun if !has_started => return None,
-        tasks::State::Failed | tasks::State::NotRun if run.inputs.secret.is_empty() => {
-            outcome.reason.clone()
-        }
+        tasks::State::NotRun => return None,
+        tasks::State::Failed if run.inputs.secret.is_empty() => outcome.reason.clone(),
         // The earlier run may have had other secrets, which this one cannot mask.
-        tasks::State::Failed | tasks::State::NotRun => {
+        tasks::State::Failed => {
             format!("the task has failed; see antiphon tasks status {id}")
         }
     };
