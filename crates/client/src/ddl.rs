@@ -1,6 +1,8 @@
 //! DDLs, which describe agents. They are found among the built-in ones and in library folders.
 
-use std::collections::BTreeSet;
+mod extend;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 pub use antiphon_ddl::{
@@ -8,6 +10,9 @@ pub use antiphon_ddl::{
 };
 use antiphon_playbook::suggestion;
 use antiphon_text::read_sound_text;
+use serde_json::Value;
+
+use crate::error::one_line;
 
 const BUILTIN: [(&str, &str); 7] = [
     ("bolt_tasks", include_str!("ddl/builtin/bolt_tasks.json")),
@@ -19,33 +24,111 @@ const BUILTIN: [(&str, &str); 7] = [
     ("shell", include_str!("ddl/builtin/shell.json")),
 ];
 
+/// The built-in DDLs that a site's file does not extend. Choria's client also has them built in, and
+/// ignores the files that its Ruby client installs for them.
+const FIXED: [&str; 2] = ["choria_util", "rpcutil"];
+
+/// The agents whose DDL is built into Choria's client, but not into this one.
+const BUILT_INTO_CHORIA: [&str; 5] =
+    ["aaa_signer", "choria_provision", "choria_registry", "executor", "scout"];
+
+/// The DDL of an agent, with the texts from which it was read.
+pub(crate) struct Loaded {
+    pub(crate) ddl: AgentDdl,
+    /// The reason why the site's file does not extend the built-in DDL.
+    damage: Option<DdlError>,
+    /// The JSON texts, the built-in one first.
+    texts: Vec<String>,
+}
+
+impl Loaded {
+    /// Returns a message about the site's file, if it was ignored because it is damaged.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let damage = one_line(self.damage.as_ref()?);
+        Some(format!("{damage}; only the built-in DDL is used"))
+    }
+
+    /// Returns the descriptions of an action's inputs, by name. [`Input`] does not keep them.
+    pub(crate) fn input_descriptions(&self, action: &str) -> BTreeMap<String, String> {
+        let mut descriptions = BTreeMap::new();
+        for document in self.texts.iter().filter_map(|text| text.parse::<Value>().ok()) {
+            let mut actions =
+                document.get("actions").and_then(Value::as_array).into_iter().flatten();
+            let action = actions.find(|own| own.get("action").is_some_and(|name| name == action));
+            let inputs = action.and_then(|action| action.get("input")?.as_object());
+            for (name, input) in inputs.into_iter().flatten() {
+                if let Some(text) = input.get("description").and_then(Value::as_str) {
+                    descriptions.entry(name.clone()).or_insert_with(|| text.to_owned());
+                }
+            }
+        }
+        descriptions
+    }
+}
+
 /// Finds the DDL of an agent: a built-in one, or `<folder>/{choria,mcollective}/agent/<agent>.json`
 /// in the first library folder that contains it.
 ///
+/// If there are both, the file adds its further actions, inputs and outputs to the built-in DDL, and
+/// may raise its timeout. A damaged file is then ignored.
+///
 /// # Errors
-/// Returns [`DdlError::UnknownAgent`], or an error if a file cannot be used.
+/// Returns [`DdlError::UnknownAgent`], or an error if the agent's only DDL cannot be used.
 pub fn find(agent: &str, folders: &[PathBuf]) -> Result<AgentDdl, DdlError> {
-    if let Some((name, text)) = BUILTIN.iter().find(|(name, _)| *name == agent) {
-        return parse(text, Path::new(name));
+    load(agent, folders).map(|loaded| loaded.ddl)
+}
+
+/// Finds the DDL of an agent, as [`find`] does.
+pub(crate) fn load(agent: &str, folders: &[PathBuf]) -> Result<Loaded, DdlError> {
+    let Some((name, text)) = BUILTIN.iter().find(|(name, _)| *name == agent) else {
+        return site_file(agent, folders)?.ok_or_else(|| unknown(agent, folders));
+    };
+    let mut loaded = parse((*text).to_owned(), Path::new(name))?;
+    if FIXED.contains(&agent) {
+        return Ok(loaded);
     }
+    match site_file(agent, folders) {
+        Ok(Some(site)) => {
+            extend::agent(&mut loaded.ddl, site.ddl);
+            loaded.texts.extend(site.texts);
+        }
+        Ok(None) => {}
+        Err(damage) => loaded.damage = Some(damage),
+    }
+    Ok(loaded)
+}
+
+/// Reads the first file for an agent in the library folders, if there is one.
+fn site_file(agent: &str, folders: &[PathBuf]) -> Result<Option<Loaded>, DdlError> {
     // A name with a path separator could lead out of the folder.
-    if !agent.contains(['/', '\\']) {
-        for path in agent_folders(folders).map(|folder| folder.join(format!("{agent}.json"))) {
-            match read_sound_text(&path) {
-                Ok(text) => return parse(&text, &path),
-                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-                Err(source) => return Err(DdlError::Read { path, source }),
-            }
+    if agent.contains(['/', '\\']) {
+        return Ok(None);
+    }
+    for path in agent_folders(folders).map(|folder| folder.join(format!("{agent}.json"))) {
+        match read_sound_text(&path) {
+            Ok(text) => return parse(text, &path).map(Some),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+            Err(source) => return Err(DdlError::Read { path, source }),
         }
     }
+    Ok(None)
+}
+
+/// Returns the error for an agent without a DDL, with advice.
+fn unknown(agent: &str, folders: &[PathBuf]) -> DdlError {
     let mut searched = match folders {
         [] => "any folder, because libdir is not set".to_owned(),
         folders => folders.iter().map(|f| f.display().to_string()).collect::<Vec<_>>().join(", "),
     };
-    if let Some(similar) = suggestion(agent, known(folders).iter().map(String::as_str)) {
+    if BUILT_INTO_CHORIA.contains(&agent) {
+        searched += &format!(
+            "; Choria has this DDL built in: save the output of 'choria plugin doc {agent} --json' \
+             as mcollective/agent/{agent}.json in a libdir directory"
+        );
+    } else if let Some(similar) = suggestion(agent, known(folders).iter().map(String::as_str)) {
         searched.extend(["; did you mean ", similar, "?"]);
     }
-    Err(DdlError::UnknownAgent { agent: agent.to_owned(), searched })
+    DdlError::UnknownAgent { agent: agent.to_owned(), searched }
 }
 
 /// Returns the names of all agents that have a DDL.
@@ -63,9 +146,10 @@ fn agent_folders(folders: &[PathBuf]) -> impl Iterator<Item = PathBuf> {
         .flat_map(|folder| ["choria", "mcollective"].map(|kind| folder.join(kind).join("agent")))
 }
 
-fn parse(text: &str, path: &Path) -> Result<AgentDdl, DdlError> {
-    serde_json::from_str(text)
-        .map_err(|source| DdlError::Malformed { path: path.to_owned(), source })
+fn parse(text: String, path: &Path) -> Result<Loaded, DdlError> {
+    let ddl = serde_json::from_str(&text)
+        .map_err(|source| DdlError::Malformed { path: path.to_owned(), source })?;
+    Ok(Loaded { ddl, damage: None, texts: vec![text] })
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use antiphon_playbook::{Condition, Playbook, Problem, Request, Step, Values, Work, as_text};
 use serde_json::{Map, Value};
 
-use crate::ddl::{Action, AgentDdl, InputError, find};
+use crate::ddl::{Action, AgentDdl, InputError, find, load};
 
 /// The names that have a value only while a playbook runs.
 const LATER: [&str; 3] = ["region", "failed", "error"];
@@ -83,8 +83,21 @@ fn check_request(
     (values, masked): (&Values, &Values),
     libraries: &[PathBuf],
 ) -> Result<(), String> {
-    let Request::Action { agent, action, inputs } = request else { return Ok(()) };
-    let ddl = find(agent, libraries).map_err(|error| error.to_string())?;
+    let Request::Action { agent, .. } = request else { return Ok(()) };
+    let loaded = load(agent, libraries).map_err(|error| error.to_string())?;
+    check_action(request, expect, (values, masked), &loaded.ddl).map_err(|refusal| {
+        // The damaged file may be the one that describes what is refused.
+        loaded.warning().map(|warning| format!("{refusal} ({warning})")).unwrap_or(refusal)
+    })
+}
+
+fn check_action(
+    request: &Request,
+    expect: &[Condition],
+    (values, masked): (&Values, &Values),
+    ddl: &AgentDdl,
+) -> Result<(), String> {
+    let Request::Action { action, inputs, .. } = request else { return Ok(()) };
     let action = ddl.action(action).map_err(|error| error.to_string())?;
     let expanded = request.expand(values);
     let secret = expanded.secret_inputs(&request.expand(masked));
