@@ -4,6 +4,7 @@ mod signals;
 
 use std::io::{self, IsTerminal as _, Read, Write};
 
+use antiphon_output::screen::StandardOutput;
 use antiphon_text::Text;
 use tokio_util::sync::CancellationToken;
 
@@ -40,7 +41,7 @@ impl Console {
         let plain = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         let coloured = io::stdout().is_terminal() && !plain;
         Self {
-            out: Box::new(io::stdout()),
+            out: Box::new(StandardOutput::default()),
             err: Box::new(io::stderr()),
             input: Box::new(signals::StandardInput),
             style: if coloured { Style::Colour } else { Style::Plain },

@@ -1,17 +1,33 @@
 //! Helpers for text from nodes and other sources.
 
-pub(crate) use antiphon_output::text::{clean, clean_line, cut};
+use std::borrow::Cow;
+
+use antiphon_output::screen::escape_direction_marks;
+pub(crate) use antiphon_output::text::{clean_line, cut};
 use antiphon_playbook::HERE;
 
 /// The maximum width of a column. One long text must not push all others away, and formatting
 /// panics for widths above 65,535.
 const COLUMN_MAX: usize = 200;
 
+/// Converts the line endings of Windows, and replaces all control characters other than line feeds and
+/// tabs, because text from a node must not control the user's terminal.
+pub(crate) fn clean(text: &str) -> Cow<'_, str> {
+    use antiphon_output::text::clean as printable;
+    if !text.contains('\r') {
+        return printable(text);
+    }
+    // Some programs of Windows end lines with two carriage returns, and agents may remove the last
+    // line feed. A carriage return within a line is still replaced, because it would overwrite the line.
+    let lines = text.split('\n').map(|line| printable(line.trim_end_matches('\r')));
+    Cow::Owned(lines.collect::<Vec<_>>().join("\n"))
+}
+
 /// Joins the lines of a message, and replaces characters that could control the terminal. With line
 /// feeds, text from another host could add messages that look like ours.
 pub(crate) fn message_line(text: &str) -> String {
-    let line = text.lines().collect::<Vec<_>>().join(" ");
-    clean_line(&line).into_owned()
+    let line = clean(text).lines().collect::<Vec<_>>().join(" ");
+    escape_direction_marks(&line).into_owned()
 }
 
 /// Returns true if a shell, `xargs` or `ssh` can only take this text for the name of one host, and not
@@ -44,6 +60,11 @@ mod tests {
     #[test]
     fn a_message_has_one_line() {
         assert_eq!(message_line("  no\r\nsuch\u{9b} file\n"), "  no such\u{fffd} file");
+    }
+
+    #[test]
+    fn carriage_returns_are_dropped_only_at_the_end_of_a_line() {
+        assert_eq!(clean("a\r\nb\r\r\n\r\nc\rd\r"), "a\nb\n\nc\u{fffd}d");
     }
 
     #[test]

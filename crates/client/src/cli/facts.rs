@@ -18,7 +18,7 @@ use crate::client::Client;
 use crate::console::Console;
 use crate::ddl::find;
 use crate::environment::Environment;
-use crate::render::{facts_text, finished_line, footer, tally, verbose_footer};
+use crate::render::{facts_text_in, finished_line, footer, tally, verbose_footer};
 use crate::results::Results;
 use crate::rpc::{Call, Gathered, Recipients};
 
@@ -117,7 +117,7 @@ impl FactsArgs {
             return Ok(session.console.print(&self.format.write(&counts, 2))?);
         }
         let nodes = self.show_nodes || self.verbose;
-        let report = facts_text(&self.fact, &counts, nodes, self.reverse);
+        let report = facts_text_in(session.layout(), &self.fact, &counts, nodes, self.reverse);
         let render = if self.verbose { verbose_footer } else { footer };
         let footer = render(&results.stats, session.console.style);
         let missing = fleet.found.reach.shortfall.missing().footer();

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::client::Client;
 use crate::console::Console;
+use crate::render::Layout;
 use crate::text::clean_line;
 
 /// The means by which a command asks nodes, and talks to its user.
@@ -34,6 +35,11 @@ impl<'a> Session<'a> {
         if let Some(line) = self.last_line.take() {
             self.console.say(&line);
         }
+    }
+
+    /// Returns the layout of standard output.
+    pub(super) fn layout(&self) -> Layout {
+        Layout { style: self.console.style, terminal: self.client.terminal }
     }
 
     /// Prints a note only once, although a playbook looks for nodes several times.

@@ -6,6 +6,7 @@ use antiphon_output::document::json_value;
 use serde::Serialize;
 use serde_json::Value;
 
+use super::layout::Layout;
 use crate::results::RpcReply;
 use crate::text::{clean, column};
 
@@ -44,6 +45,17 @@ pub fn facts_text(
     nodes: bool,
     reverse: bool,
 ) -> String {
+    facts_text_in(Layout::default(), fact, counts, nodes, reverse)
+}
+
+/// Formats the counts as [`facts_text`] does, for a terminal or a pipe.
+pub(crate) fn facts_text_in(
+    layout: Layout,
+    fact: &str,
+    counts: &BTreeMap<String, FactCount>,
+    nodes: bool,
+    reverse: bool,
+) -> String {
     let width = column(counts.keys());
     let mut rows: Vec<_> = counts.iter().collect();
     rows.sort_by(|(_, a), (_, b)| match a.count.cmp(&b.count) {
@@ -52,6 +64,7 @@ pub fn facts_text(
     });
     let mut out = format!("Report for fact: {fact}\n\n");
     for (value, count) in rows {
+        let value = layout.indent(value, 4);
         out.push_str(&format!("  {value:<width$} found {} times\n", count.count));
         if nodes {
             let names: String = count.identities.iter().map(|n| format!("    {n}\n")).collect();

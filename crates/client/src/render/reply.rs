@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
+use super::layout::Layout;
 use super::pretty::pretty;
 use super::style::Style;
-use crate::aggregate::summarise;
+use crate::aggregate::{Summary, summarise};
 use crate::ddl::{Action, Display};
 use crate::results::{Results, RpcReply, Status};
 use crate::text::{clean, column};
@@ -46,21 +47,23 @@ pub fn replies(
     action: &Action,
     show: Show,
     verbose: bool,
-    style: Style,
+    layout: impl Into<Layout>,
 ) -> String {
+    let layout: Layout = layout.into();
     let (good, failed): (Vec<_>, Vec<_>) =
         results.replies.iter().partition(|reply| reply.status.is_ok());
     let shown = failed.into_iter().chain(good).filter(|reply| show.shows(action, reply.status));
     let mut out = String::new();
     for reply in shown {
-        out.push_str(&header(reply, style));
+        out.push_str(&header(reply, layout.style));
         if verbose {
             let data = Value::Object(reply.data.clone());
             out.push_str(&format!("   {}\n\n", pretty(&data, 3)));
         } else if reply.status.is_ok() {
-            out.push_str(&outputs(reply, action));
+            out.push_str(&outputs(reply, action, layout));
         } else {
-            out.push_str(&format!("    {}\n\n", style.yellow(&reply.message)));
+            let message = layout.indent(&reply.message, 4);
+            out.push_str(&format!("    {}\n\n", layout.style.yellow(&message)));
         }
     }
     out
@@ -86,7 +89,7 @@ fn header(reply: &RpcReply, style: Style) -> String {
 
 /// Formats each output of a reply as a right-aligned `heading: value` line, sorted by the names of
 /// the outputs.
-fn outputs(reply: &RpcReply, action: &Action) -> String {
+fn outputs(reply: &RpcReply, action: &Action, layout: Layout) -> String {
     let mut data: Map<String, Value> = reply.data.clone();
     action.fill_in_outputs(&mut data);
     // The names of outputs come from the node, so they may contain control characters.
@@ -96,7 +99,9 @@ fn outputs(reply: &RpcReply, action: &Action) -> String {
     names.sort_by_key(|(name, _)| *name);
     let mut out = String::new();
     for (name, value) in names {
-        let line = format!("{:>width$}: {}", heading(name), text(value, width + 2));
+        let heading = heading(name);
+        let heading = layout.indent(&heading, 3);
+        let line = format!("{heading:>width$}: {}", text(value, width + 2, layout));
         out.push_str(line.trim_end());
         out.push('\n');
         if value.is_array() || value.is_object() {
@@ -107,17 +112,19 @@ fn outputs(reply: &RpcReply, action: &Action) -> String {
     out
 }
 
-fn text(value: &Value, prefix: usize) -> String {
+fn text(value: &Value, prefix: usize, layout: Layout) -> String {
     match value {
         Value::Null => String::new(),
-        Value::String(text) => clean(text).into_owned(),
+        Value::String(text) => layout.indent(&clean(text), prefix).into_owned(),
         Value::Array(_) | Value::Object(_) => pretty(value, prefix),
         Value::Bool(_) | Value::Number(_) => value.to_string(),
     }
 }
 
 /// Formats a block for each summary, sorted by the names of the outputs.
-pub fn summaries(results: &Results, action: &Action, style: Style) -> String {
+pub fn summaries(results: &Results, action: &Action, layout: impl Into<Layout>) -> String {
+    let layout: Layout = layout.into();
+    let style = layout.style;
     let mut out = String::new();
     for (output, summary) in summarise(action, &results.replies) {
         let title = format!("Summary of {}:", action.heading(&output));
@@ -127,8 +134,13 @@ pub fn summaries(results: &Results, action: &Action, style: Style) -> String {
             out.push_str(&format!("   {}\n", style.yellow("No summary received")));
         }
         for line in lines {
-            let indent = if line.contains('\n') { "" } else { "   " };
-            out.push_str(&format!("{indent}{line}\n"));
+            // Choria does not indent an entry with several lines, which is usually a chart.
+            let is_from_node = matches!(summary, Summary::Counts { .. });
+            if line.contains('\n') && !(layout.terminal.is_some() && is_from_node) {
+                out.push_str(&format!("{line}\n"));
+            } else {
+                out.push_str(&format!("   {}\n", layout.indent(&line, 3)));
+            }
         }
         out.push('\n');
     }

@@ -4,6 +4,7 @@ use std::io::{IsTerminal as _, Write as _, stdin};
 use std::time::Duration;
 
 use crate::playbook::since;
+use antiphon_output::screen::escape_direction_marks;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle};
 use tokio::sync::oneshot;
 
@@ -65,6 +66,7 @@ impl Screen {
 
     fn line(&self, text: &str) {
         let text = clean(text);
+        let text = escape_direction_marks(&text);
         match &self.picture {
             Some(picture) => picture.println(text),
             // A closed pipe or a full disk must not end the run.

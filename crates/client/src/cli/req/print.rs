@@ -73,8 +73,8 @@ impl ReqArgs {
         } else {
             let is_selected = !view.conditions.is_empty() && self.display.is_none();
             let show = if is_selected { Show::All } else { self.show() };
-            let mut text = render::replies(results, action, show, self.verbose, style);
-            text.push_str(&render::summaries(results, action, style));
+            let mut text = render::replies(results, action, show, self.verbose, session.layout());
+            text.push_str(&render::summaries(results, action, session.layout()));
             text.push('\n');
             let footer = if self.verbose { render::verbose_footer } else { render::footer };
             text.push_str(&footer(&results.stats, style));

@@ -1,5 +1,6 @@
 //! Fits text from nodes, and lists of names, into lines of a given width.
 
+use antiphon_output::screen::escape_direction_marks;
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
 use crate::grouping::Word;
@@ -25,7 +26,9 @@ pub(super) fn pad_left(text: &str, width: usize) -> String {
 
 /// Returns a text without tabs, and without characters that could control the terminal.
 pub(super) fn one_line(text: &str) -> String {
-    let text = clean_line(text);
+    let text = clean_line(text.trim_end_matches('\r'));
+    // The table may go to standard error, and its widths must include the escapes.
+    let text = escape_direction_marks(&text);
     let mut parts = text.split('\t');
     let mut line = parts.next().unwrap_or_default().to_owned();
     let mut column = width_of(&line);
