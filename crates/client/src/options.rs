@@ -24,6 +24,17 @@ const SEARCHING: &[&str] =
     &["find", "req", "facts", "playbook plan", "playbook run", "tasks run", "tasks status"];
 /// The commands that run a job.
 const RUNNING: &[&str] = &["req", "tasks run", "playbook run"];
+/// The commands that work on stored jobs or show stored runs, and connect to nothing. Those that act on a
+/// playbook run are not among them, because they choose the latest run of any fabric.
+const STORED: &[&str] = &[
+    "jobs",
+    "jobs show",
+    "jobs retry",
+    "jobs dismiss",
+    "jobs forget",
+    "playbook list",
+    "playbook show",
+];
 
 /// The values of the options that [`add_options`] adds.
 #[derive(Clone, Debug, Default)]
@@ -83,6 +94,14 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
         // A ping that ends early cannot show which nodes it has missed.
         (&["ping"], strict.clone().conflicts_with("expect")),
         (SEARCHING, strict),
+        // Users of a lab add this option to every command. Its id is not `lab`, because commands with that
+        // id depend on the saved context.
+        (
+            STORED,
+            option("lab", "DIR").id("unused-lab").value_parser(value_parser!(PathBuf)).help(
+                "Has no effect, because a lab's jobs and playbook runs are stored with your others",
+            ),
+        ),
         (
             &["find", "req", "tasks run", "playbook plan", "playbook run"],
             option(EXCEPT, "FILE")

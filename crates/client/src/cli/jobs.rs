@@ -24,6 +24,7 @@ use crate::job::{Content, Folder, Job, JobError, JobName, Locks, State};
 use crate::one_line;
 use crate::outcome::{end_of_hold, undos};
 use crate::playbook::Store;
+use crate::render::Layout;
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a message.
@@ -126,7 +127,7 @@ fn list(
     if format.is_document() {
         console.print(&format.write(&JobsDocument { jobs }, 2))?;
     } else {
-        console.print(&text::table(&jobs, console.style))?;
+        console.print(&text::table(&jobs, layout(console, environment)))?;
     }
     Ok(verdict)
 }
@@ -162,7 +163,7 @@ impl JobArgs {
             let store = Store::of(environment).ok();
             let is_running = |run: &&str| store.iter().any(|store| store.folder(run).is_running());
             let running = progress.runs.iter().map(String::as_str).find(is_running);
-            text::details(&job, progress, running, console.style)
+            text::details(&job, progress, running, layout(console, environment))
         };
         Ok(console.print(&text)?)
     }
@@ -185,6 +186,10 @@ impl JobArgs {
         }
         Ok(())
     }
+}
+
+fn layout(console: &Console, environment: &Environment) -> Layout {
+    Layout { style: console.style, terminal: environment.terminal }
 }
 
 /// Returns the nodes of a job that have these names. `refusal` returns the reason why one may not be

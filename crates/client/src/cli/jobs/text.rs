@@ -9,7 +9,7 @@ use antiphon_output::{human, quoted, render};
 use super::document::ListedJob;
 use crate::job::{Progress, Reason, State};
 use crate::outcome::steps;
-use crate::render::Style;
+use crate::render::Layout;
 use crate::text::clean;
 
 /// The states in the order in which they are shown. Those that need a person come last, above the steps.
@@ -29,8 +29,16 @@ const HEADINGS: [(State, &str); 12] = [
 ];
 
 /// Returns the table of all jobs.
-pub(super) fn table(jobs: &[ListedJob], style: Style) -> String {
-    let columns = ["NAME", "ACTION", "SELECTION", "USER", "AGE", "LEFT"].map(Column::words);
+pub(super) fn table(jobs: &[ListedJob], layout: Layout) -> String {
+    // On a narrow terminal, columns are left out before a name is broken. `jobs show` has them all.
+    let columns = [
+        Column::words("NAME"),
+        Column::words("ACTION"),
+        Column::words("SELECTION").if_words_fit(),
+        Column::words("USER").if_words_fit(),
+        Column::words("AGE"),
+        Column::words("LEFT"),
+    ];
     let row = |job: &ListedJob| {
         vec![
             job.summary.name.as_str().into(),
@@ -42,7 +50,7 @@ pub(super) fn table(jobs: &[ListedJob], style: Style) -> String {
         ]
     };
     let table = Table::new(columns.into()).or_say("no jobs").with_rows(jobs.iter().map(row));
-    render::table(&table, style.screen())
+    render::table(&table, layout.screen())
 }
 
 /// Returns the properties of a job, its nodes by state, and the next steps. `running` is the run of a
@@ -51,7 +59,7 @@ pub(super) fn details(
     job: &ListedJob,
     progress: &Progress,
     running: Option<&str>,
-    style: Style,
+    layout: Layout,
 ) -> String {
     let summary = &job.summary;
     let list =
@@ -76,7 +84,7 @@ pub(super) fn details(
     if !steps.is_empty() {
         writeln!(text, "\n{}", steps.join("\n")).ok();
     }
-    render::table(&Table::pairs(properties), style.screen()) + &clean(&text)
+    render::table(&Table::pairs(properties), layout.screen()) + &clean(&text)
 }
 
 /// Returns the nodes in a state, grouped by their messages. Returns nothing if there are none.
