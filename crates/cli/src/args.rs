@@ -1,5 +1,6 @@
 //! The command line.
 
+mod agent_help;
 mod examples;
 pub mod exit_codes;
 mod groups;
@@ -61,15 +62,17 @@ impl Cli {
             Ok(context) => (context, None),
             Err(error) => (None, Some(error)),
         };
-        let mut command = command();
-        if let Some(context) = context {
-            command = context.set_defaults(command);
-        }
+        let with_defaults = || match &context {
+            Some(context) => context.set_defaults(command()),
+            None => command(),
+        };
+        let mut command = with_defaults();
         let typed: Vec<OsString> = typed.into_iter().map(Into::into).collect();
         let first = typed.get(1).map(|word| word.to_string_lossy()).unwrap_or_default();
-        let mut matches = command
-            .try_get_matches_from_mut(&typed)
-            .map_err(|error| slips::advise(error, &first))?;
+        let mut matches = command.try_get_matches_from_mut(&typed).map_err(|error| {
+            agent_help::replace(&error, with_defaults, &typed)
+                .unwrap_or_else(|| slips::advise(error, &first))
+        })?;
         if let Some(error) = wrong.filter(|_| context::is_wanted(&matches)) {
             let text = with_sources(&error);
             return Err(clap::Error::raw(ErrorKind::InvalidValue, text + "\n"));

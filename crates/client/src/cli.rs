@@ -47,7 +47,7 @@ pub use playbook::{
     RunPlaybookArgs, RunsDocument, ShowRunArgs, SimulatePlaybookArgs, SimulationDocument, StopArgs,
     TasksFromArgs, UndoArgs, VirtualRegion,
 };
-pub use req::{BatchArgs, DisplayArg, ReqArgs};
+pub use req::{AgentHelp, BatchArgs, DisplayArg, ReqArgs};
 pub use tasks::{
     ListArgs, RunArgs, ShowArgs, StatusArgs, TaskDocument, TaskSourceArgs, TasksCommand,
     TasksDocument,

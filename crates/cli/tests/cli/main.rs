@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
+mod agent_help;
 mod answers;
 mod check;
 mod command_line;
@@ -22,4 +23,5 @@ mod schemas;
 mod scope;
 mod simulation_limits;
 mod slow;
+mod stored_jobs;
 mod top;

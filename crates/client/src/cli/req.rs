@@ -1,8 +1,10 @@
 //! `antiphon req`: runs an action on nodes.
 
 mod absent;
+mod help;
 mod print;
 mod run;
+mod warnings;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -10,6 +12,8 @@ use std::time::Duration;
 use antiphon_errors::Exit;
 use clap::{Args, ValueEnum};
 
+pub use self::help::AgentHelp;
+use self::run::Plan;
 use super::options::seconds;
 use super::piped::refuse_list;
 use super::session::Session;
@@ -18,9 +22,11 @@ use super::{
     prepare_action, public_result, with_client,
 };
 use crate::client::Client;
+use crate::config::Config;
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::limit::{Limit, Pick};
+use crate::options::Options;
 use crate::render::Show;
 use crate::rpc::Batches;
 
@@ -108,7 +114,8 @@ impl ReqArgs {
     pub async fn run(mut self, console: &mut Console, environment: &Environment) -> ExitCode {
         // Reports mistakes in the request before connecting to a broker.
         let planned = self.connect.profile(environment);
-        let planned = planned.and_then(|profile| self.plan(&profile.config, &environment.options));
+        let planned = planned
+            .and_then(|profile| self.checked(&profile.config, &environment.options, console));
         let prepared = match planned {
             Ok(plan) if plan.is_for_any_node() => refuse_list("the broker", environment),
             Ok(plan) => {
@@ -137,7 +144,9 @@ impl ReqArgs {
     }
 
     async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
-        let plan = self.plan(&session.client.config, &session.client.options)?;
+        let plan =
+            self.checked(&session.client.config, &session.client.options, session.console)?;
+        warnings::before_request(self, &session.client.config.libraries, session.console);
         if self.format.is_document() && !matches!(self.show(), Show::Described | Show::All) {
             session.console.warn(
                 "--display does not apply to JSON or YAML; to pass on those nodes, use --senders",
@@ -146,6 +155,17 @@ impl ReqArgs {
         let exit = self.ask(&plan, session).await;
         session.end();
         exit
+    }
+
+    /// Plans the request. If it is refused, also mentions a damaged DDL, which may be the reason.
+    fn checked(
+        &self,
+        config: &Config,
+        options: &Options,
+        console: &mut Console,
+    ) -> Result<Plan, CommandError> {
+        self.plan(config, options)
+            .inspect_err(|_| warnings::after_refusal(self, &config.libraries, console))
     }
 
     fn show(&self) -> Show {

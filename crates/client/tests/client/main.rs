@@ -9,6 +9,7 @@
 mod commands;
 mod config;
 mod config_own;
+mod ddls;
 mod discovery;
 mod evidence;
 mod except;
@@ -19,6 +20,7 @@ mod jobs;
 mod keys;
 mod machines;
 mod names;
+mod node_text;
 mod nodes;
 mod openbolt;
 mod playbook;

@@ -23,6 +23,11 @@ fn ours(line: &str) -> Vec<Vec<String>> {
     commands.collect()
 }
 
+/// Returns true for a command such as `antiphon req puppet`, whose error is the list that it is run for.
+fn lists_actions(words: &[String]) -> bool {
+    Cli::read(words, Ok(None)).is_err_and(|error| error.to_string().contains("\nActions of "))
+}
+
 #[test]
 fn every_command_in_a_block_is_one() {
     let (mut read, mut wrong) = (0, Vec::new());
@@ -54,6 +59,7 @@ fn every_command_in_a_block_is_one() {
                     .fold(line.to_owned(), |line, parameter| line.replace(parameter, "eu"));
                 for words in ours(&line) {
                     let error = Cli::try_parse_from(&words).err().filter(clap::Error::use_stderr);
+                    let error = error.filter(|_| !lists_actions(&words));
                     wrong.extend(error.map(|error| format!("{}: {line}: {error}", page.name())));
                     read += 1;
                 }

@@ -1,0 +1,52 @@
+//! Warnings about requests that work, but perhaps not as the user expects.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use super::ReqArgs;
+use crate::console::Console;
+use crate::ddl::{Action, load};
+
+/// Warns of a damaged DDL of the site, which may be the reason why a request is refused.
+pub(super) fn after_refusal(request: &ReqArgs, libraries: &[PathBuf], console: &mut Console) {
+    if let Some(warning) = load(&request.agent, libraries).ok().and_then(|loaded| loaded.warning())
+    {
+        console.warn(&warning);
+    }
+}
+
+/// Warns of a damaged DDL of the site, and of inputs with conflicting values. Prints nothing unless
+/// standard error is a terminal, so that a working cron job sends no mail.
+pub(super) fn before_request(request: &ReqArgs, libraries: &[PathBuf], console: &mut Console) {
+    if !console.progress {
+        return;
+    }
+    let Ok(loaded) = load(&request.agent, libraries) else { return };
+    if let Some(warning) = loaded.warning() {
+        console.warn(&warning);
+    }
+    let Ok(action) = loaded.ddl.action(&request.action) else { return };
+    for (name, last) in conflicting_inputs(action, &request.inputs) {
+        console.warn(&format!(
+            "input {name:?} is given more than once; only its last value, {last:?}, is sent"
+        ));
+    }
+}
+
+/// Returns the inputs that are given with different values, each with the value that is sent.
+fn conflicting_inputs<'a>(action: &Action, pairs: &'a [String]) -> BTreeMap<String, &'a str> {
+    let mut last = BTreeMap::new();
+    let mut conflicting = BTreeSet::new();
+    for (name, text) in pairs.iter().filter_map(|pair| pair.split_once('=')) {
+        let name = name.to_lowercase();
+        let Some(earlier) = last.insert(name.clone(), text) else { continue };
+        // Different texts can mean the same value, as in `noop=yes noop=true`.
+        let data_with = |text| action.inputs(&[pairs, &[format!("{name}={text}")]].concat());
+        if !conflicting.contains(&name) && earlier != text && data_with(earlier) != data_with(text)
+        {
+            conflicting.insert(name);
+        }
+    }
+    last.retain(|name, _| conflicting.contains(name));
+    last
+}
