@@ -37,8 +37,8 @@ use crate::{
 #[command(name = "antiphon", version, max_term_width = 100)]
 #[command(about = "Joins Choria data centres, and lets you finish jobs that have missed nodes")]
 #[command(
-    after_long_help = "antiphon COMMAND --help shows the options of a command, with examples.\n\
-    The manual begins at docs/README.md, in /usr/share/doc/antiphon or a checkout."
+    after_long_help = "Run 'antiphon COMMAND --help' to see a command's options and examples.\n\
+    The manual starts at docs/README.md, in /usr/share/doc/antiphon or a checkout."
 )]
 #[command(subcommand_required = true, arg_required_else_help = true)]
 #[command(mut_subcommands = add_options)]
@@ -94,9 +94,9 @@ pub fn command() -> clap::Command {
 /// The subcommands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Show the state of one gateway, with a verdict
+    /// Show the state of one gateway, and whether it is healthy
     Status {
-        /// Exit with code 1 if there is a warning
+        /// Exit with 1 if there is a warning
         #[arg(long)]
         strict: bool,
         #[command(flatten)]
@@ -108,23 +108,23 @@ pub enum Command {
     Gateways(ReadArgs),
     /// List the nodes of all regions, or only the missing ones
     Nodes(nodes::Args),
-    /// List the links of the gateway
+    /// List the gateway's links to other gateways
     Links(ReadArgs),
     /// Show how messages reach other regions
     Routes {
         /// Show the routes to every gateway of this region
         region: Option<RegionId>,
-        /// Show unused routes too, with their cost and why they are not used
+        /// Also show unused routes, with their cost and the reason why they are not used
         #[arg(long)]
         all: bool,
         #[command(flatten)]
         args: ReadArgs,
     },
-    /// List collectives, with counts of their messages
+    /// List the collectives, with their message counts
     Collectives(ReadArgs),
     /// Show which messages were dropped, and why
     Drops {
-        /// Number of latest drops to show
+        /// The number of recent drops to show
         #[arg(long, value_name = "N", default_value_t = 10)]
         examples: usize,
         #[command(flatten)]
@@ -144,48 +144,48 @@ pub enum Command {
     Explain(explain::Args),
     /// Trace the route to a region and back, gateway by gateway
     Trace(trace::Args),
-    /// Show recent requests, where they went, and their answers
+    /// Show recent requests, where they went, and their replies
     Requests(requests::Args),
     /// Search the audit logs of all regions
     Audit(audit::Args),
-    /// Show starts, stops and new states of nodes as they happen
+    /// Watch nodes start, stop and change their state
     Events(events::Args),
-    /// Make the gateway leave the fabric without loss, and exit
+    /// Shut the gateway down without losing messages
     Drain(drain::Args),
-    /// Cancel a drain, if the gateway has not left yet
+    /// Cancel a drain, unless the gateway has already left the fabric
     Undrain(undrain::Args),
-    /// Stop requests between regions at once, or show current halts
+    /// Block requests between regions at once, or list the halts
     Halt(halt::HaltArgs),
-    /// Lift halts, so that requests pass again
+    /// Lift halts, so that requests are forwarded again
     Resume(halt::ResumeArgs),
-    /// Take the links to another region out of use, or use them again
+    /// Take the links to a region out of service, or put them back
     #[command(subcommand)]
     Link(link::Command),
-    /// Start or end observing, or show what would be forwarded
+    /// Show what would be forwarded, or turn observing on or off
     Observe(observe::Args),
-    /// Show, check or change the policy of the gateway
+    /// Show, check or change the gateway's policy
     #[command(subcommand)]
     Policy(policy::Command),
-    /// Show or change what the gateway logs, until it restarts
+    /// Show the gateway's log level, or change it until a restart
     LogLevel(log_level::Args),
-    /// Ping nodes, and show how fast they answer
+    /// Ping nodes, and show how fast they reply
     Ping(PingArgs),
     /// Find nodes by identity, class or fact
     Find(FindArgs),
-    /// Run an action on nodes; with --job, finish it later
+    /// Run an action on nodes; with --job, reach missed nodes later
     Req(ReqArgs),
     /// Show the values of a fact, and how many nodes have each
     Facts(FactsArgs),
-    /// Change nodes region by region, and stop if too many fail
+    /// Roll out a change by region, and stop if too many nodes fail
     #[command(subcommand)]
     Playbook(PlaybookCommand),
     /// Run Puppet tasks on nodes
     #[command(subcommand)]
     Tasks(TasksCommand),
-    /// List the stored jobs, and what is left of them
+    /// List the stored jobs, and what each still has to do
     ///
-    /// A command such as `antiphon req puppet disable --job freeze` begins a job. To finish it, repeat
-    /// the same line later.
+    /// A command such as `antiphon req puppet disable --job freeze` creates a job, which records
+    /// the nodes that it has reached. To finish the job, run the same command again later.
     Jobs(JobsArgs),
     /// Run a gateway, or reload its configuration
     #[command(subcommand)]
@@ -193,7 +193,7 @@ pub enum Command {
     /// Run Choria nodes, and check their files
     #[command(subcommand)]
     Node(node::Command),
-    /// Add, change and remove regions, with a signed list
+    /// Add, change and remove regions in the signed list
     #[command(subcommand)]
     Region(region::Command),
     /// Show and verify certificates, and request new ones
@@ -213,11 +213,11 @@ pub enum Command {
     /// Save fabrics by name, and select the one that commands use
     #[command(subcommand)]
     Context(contexts::Command),
-    /// Print completions for a shell
+    /// Print a completion script for a shell
     #[command(alias = "completions")]
     Completion(completion::Args),
-    /// Show the versions of this program and of the gateways
+    /// Show the versions of this binary and of the gateways
     Version(version::Args),
-    /// Write manual pages
+    /// Write the man pages to a directory
     Man(man::Args),
 }

@@ -50,7 +50,7 @@ pub struct Args {
     /// Print the address without opening a browser
     #[arg(long)]
     no_open: bool,
-    /// Show a file of `antiphon archive` or a simulation's snapshot instead of a running fabric
+    /// Show a file from `antiphon archive`, or a simulation's snapshot, instead of a running fabric
     #[arg(long, value_name = "FILE", conflicts_with_all = ["admin", "lab"])]
     archive: Option<PathBuf>,
     #[command(flatten)]

@@ -39,7 +39,7 @@ const HELD_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug, clap::Args)]
 #[command(next_help_heading = "Which gateway")]
 #[command(mut_arg("gateway", |arg| {
-    arg.help("Query this gateway through the connected one; in a lab, directly")
+    arg.help("Query this gateway through the one that you connect to; in a lab, query it directly")
 }))]
 pub struct SourceArgs {
     /// Query all gateways of the fabric through this one

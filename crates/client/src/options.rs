@@ -75,9 +75,9 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
     let allow_missing_regions = option(ALLOW_MISSING_REGIONS, "NAMES")
         .value_delimiter(',')
         .action(ArgAction::Append)
-        .help("Accept that these regions cannot be reached: names, patterns with *, or all [default: as configured]");
+        .help("Do not fail if these regions cannot be reached. Give names, patterns with *, or the word all [default: as configured]");
     let strict = flag(STRICT).help(
-        "Exit with 1 if a known node was missed, a site or an allowed region is missing, or a region has no list of its nodes",
+        "Exit with 1 if a known node was missed, if a site or a region that is allowed to be missing was not reached, or if a region has no node list",
     );
     let group = flag(GROUP).help(
         "Print one table that groups the nodes by their replies and counts them by region, instead of each reply",
@@ -86,7 +86,7 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
         .value_delimiter(',')
         .value_parser(output_name)
         .action(ArgAction::Append)
-        .help("Group the nodes by these outputs, such as ensure,arch; dots reach nested values; implies --group");
+        .help("Group the nodes by these outputs, such as ensure,arch. Use dots for nested values. Implies --group");
     let without_table = ["senders", "reply_to", "display"];
     vec![
         (&["ping"], allow_missing_regions.clone()),
@@ -107,24 +107,24 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
             option(EXCEPT, "FILE")
                 .value_parser(value_parser!(PathBuf))
                 .action(ArgAction::Append)
-                .help("Leave out the nodes in this file: a list, a result, or the file that an incomplete run has stored; - is standard input"),
+                .help("Exclude the nodes in this file, which can be a node list, the result of an earlier command, or the file that an incomplete run has stored; - means standard input"),
         ),
         (
             RUNNING,
             option(JOB, "NAME").help(
-                "Create or continue this job: the same command line acts once on each node, and exits with 0 only when the job is finished",
+                "Create or continue this job. You can safely rerun the command: each node runs the action at most once, and the command exits with 0 only when the job is finished",
             ),
         ),
         (
             RUNNING,
             option(EXPIRES, "DURATION").value_parser(lifetime).requires(JOB).help(
-                "The time after its first run from which the job asks no more nodes, such as 12h [default: 7d]",
+                "How long after its first run the job expires, such as 12h. An expired job sends no more requests [default: 7d]",
             ),
         ),
         (
             &["req", "tasks run"],
             option(STOP_AT, "N").help(
-                "Send no further batch while more than N nodes are failed or silent: 0, 10 or 5%; needs --batch or --job",
+                "Do not start another batch while more than N nodes have failed or not replied, such as 0, 10 or 5%. Needs --batch or --job",
             ),
         ),
         (&["req"], group.clone().conflicts_with_all(without_table)),

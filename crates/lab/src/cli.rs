@@ -24,22 +24,22 @@ use crate::{sockets, wait};
 /// The options of `antiphon lab up`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct UpOptions {
-    /// Folder for the lab's files; created if it is missing
+    /// The directory for the lab's files; it is created if necessary
     #[arg(long, value_name = "DIR")]
     pub dir: PathBuf,
-    /// Number of regions, which are named eu, us, ap, ...
+    /// The number of regions, which are named eu, us, ap, ...
     #[arg(long, default_value_t = 3, value_name = "N")]
     pub regions: usize,
-    /// Number of gateways in each region
+    /// The number of gateways in each region
     #[arg(long, default_value_t = 2, value_name = "N")]
     pub gateways: usize,
-    /// Number of nodes with protocol v1 in each region
+    /// The number of protocol v1 nodes in each region
     #[arg(long, default_value_t = 10, value_name = "N")]
     pub nodes: usize,
-    /// Number of additional nodes with protocol v2 in each region
+    /// The number of additional protocol v2 nodes in each region
     #[arg(long, default_value_t = 0, value_name = "N")]
     pub v2_nodes: usize,
-    /// Number of broker servers in each region
+    /// The number of broker servers in each region
     #[arg(long, default_value_t = 1, value_name = "N")]
     pub brokers: usize,
     /// Give each region its own CA, which nodes in other regions do not trust
@@ -50,7 +50,7 @@ pub struct UpOptions {
 /// The options of `antiphon lab down` and `antiphon lab status`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct DirOptions {
-    /// Folder of the lab
+    /// The lab's directory
     #[arg(long, value_name = "DIR")]
     pub dir: PathBuf,
 }

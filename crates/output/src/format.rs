@@ -13,13 +13,13 @@ use crate::{
 /// The output format of a command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
-    /// Tables for people
+    /// Human-readable tables
     #[default]
     #[value(alias = "text")]
     Table,
-    /// JSON for programs
+    /// JSON, for scripts
     Json,
-    /// The same document as YAML
+    /// The same data as JSON, in YAML
     Yaml,
 }
 

@@ -1,9 +1,10 @@
 //! The meanings of exit codes, for the help of commands and for `docs/reference/commands.md`.
 
-use std::fmt::Write;
-
 use antiphon_errors::Exit::{self, Good, Problem, Unanswered, Usage, Warning};
 use clap::Command;
+
+/// The width to which the meanings are wrapped in the help.
+const LINE_MAX: usize = 80;
 
 /// The exit codes that some commands share.
 #[derive(Debug)]
@@ -17,10 +18,13 @@ pub struct ExitCodes {
 /// The exit codes of all commands that are not in [`SPECIFIC`].
 pub const GENERAL: &[(Exit, &str)] = &[
     (Good, "success"),
-    (Warning, "a warning, with --strict"),
-    (Problem, "a problem, or some gateways or nodes did not answer"),
-    (Unanswered, "no gateway or node answered"),
-    (Usage, "an option or a file is wrong"),
+    (
+        Warning,
+        "with --strict, there is a warning; with --job, nothing failed but the job is not finished",
+    ),
+    (Problem, "there is a problem, or some gateways or nodes did not reply"),
+    (Unanswered, "no gateway or node replied"),
+    (Usage, "an option or a file is invalid"),
 ];
 
 /// The exit code of a search that may have missed nodes.
@@ -28,7 +32,7 @@ const MISSED: (Exit, &str) = (Warning, "with --strict, nodes were missed, or may
 /// The same for a command that can have a job.
 const UNFINISHED: (Exit, &str) = (
     Warning,
-    "with --strict or --job, nothing has failed, but nodes were missed, or may have been",
+    "nothing failed, but the job is not finished (--job), or nodes may have been missed (--strict)",
 );
 
 /// The commands whose exit codes have a more specific meaning.
@@ -36,21 +40,27 @@ pub const SPECIFIC: &[ExitCodes] = &[
     ExitCodes {
         commands: &["req"],
         meanings: &[
-            (Good, "no region is missing, and no node has failed; with --job, the job is finished"),
+            (Good, "no region is missing and no node failed; with --job, the job is finished"),
             UNFINISHED,
-            (Problem, "a region is missing, nodes failed or did not answer, or no broker answered"),
-            (Unanswered, "no node answered"),
-            (Usage, "an option or a file is wrong, or the job has expired"),
+            (
+                Problem,
+                "a region is missing, nodes failed or did not reply, or no broker is reachable",
+            ),
+            (Unanswered, "no node replied"),
+            (Usage, "an option or a file is invalid, or the job has expired"),
         ],
     },
     ExitCodes {
         commands: &["ping", "find", "facts"],
         meanings: &[
-            (Good, "no region is missing, and no node that was asked has failed"),
+            (Good, "no region is missing, and no node that was sent the request failed"),
             MISSED,
-            (Problem, "a region is missing, nodes failed or did not answer, or no broker answered"),
-            (Unanswered, "no node answered"),
-            (Usage, "an option or a file is wrong"),
+            (
+                Problem,
+                "a region is missing, nodes failed or did not reply, or no broker is reachable",
+            ),
+            (Unanswered, "no node replied"),
+            (Usage, "an option or a file is invalid"),
         ],
     },
     ExitCodes {
@@ -58,21 +68,30 @@ pub const SPECIFIC: &[ExitCodes] = &[
         meanings: &[
             (Good, "the task succeeded on all nodes; with --job, the job is finished"),
             UNFINISHED,
-            (Problem, "it did not, it still runs as with --background, or a region is missing"),
-            (Unanswered, "no node answered"),
-            (Usage, "the task or its inputs are wrong, or the job has expired"),
+            (
+                Problem,
+                "the task did not succeed everywhere or is still running (--background), or a region is missing",
+            ),
+            (Unanswered, "no node replied"),
+            (Usage, "the task or its inputs are invalid, or the job has expired"),
         ],
     },
     ExitCodes {
         commands: &["playbook run"],
         meanings: &[
-            (Good, "the run had only failures that it allows; with --job, the job is finished"),
+            (
+                Good,
+                "nothing failed beyond what the playbook allows; with --job, the job is finished",
+            ),
             UNFINISHED,
-            (Problem, "it stopped, nodes were skipped, too many failed, or a step was not undone"),
-            (Unanswered, "no node answered"),
+            (
+                Problem,
+                "the run stopped, nodes were skipped, too many failed, or a step was not undone",
+            ),
+            (Unanswered, "no node replied"),
             (
                 Usage,
-                "the playbook or its inputs are wrong, nodes are too few, or the job has expired",
+                "the playbook or its inputs are invalid, there are too few nodes, or the job has expired",
             ),
         ],
     },
@@ -81,20 +100,23 @@ pub const SPECIFIC: &[ExitCodes] = &[
         meanings: &[
             (
                 Good,
-                "with --install, the gateway runs, and each peer is linked or has no gateway yet",
+                "with --install, the gateway is running and each peer is linked or has no gateway yet",
             ),
-            (Problem, "a peer is silent or rejects this gateway, or the service or the CA failed"),
-            (Unanswered, "a requested certificate is not signed yet"),
-            (Usage, "an option or a file is wrong"),
+            (
+                Problem,
+                "a peer does not reply or rejects this gateway, or the service or the CA failed",
+            ),
+            (Unanswered, "a requested certificate has not been signed yet"),
+            (Usage, "an option or a file is invalid"),
         ],
     },
     ExitCodes {
         commands: &["gateway reload"],
         meanings: &[
-            (Good, "the file is in force"),
+            (Good, "the gateway has applied the file"),
             (Problem, "a changed key needs a restart"),
             (Unanswered, "a gateway has not confirmed the reload: run the command on its machine"),
-            (Usage, "a file has a mistake"),
+            (Usage, "a file is invalid"),
         ],
     },
     ExitCodes {
@@ -107,24 +129,27 @@ pub const SPECIFIC: &[ExitCodes] = &[
             "region apply",
         ],
         meanings: &[
-            (Good, "all gateways have stored the change, except those that it adds or shuts out"),
+            (Good, "all gateways have stored the change, except those that it adds or blocks"),
             (
                 Problem,
-                "a gateway uses no list or rejects the signatures, and so ignores the change",
+                "a gateway ignores the change, because it does not use the list or rejects the signatures",
             ),
             (
                 Unanswered,
-                "a gateway has not answered; it applies the change when it has a link again",
+                "a gateway has not replied; it applies the change when it is linked again",
             ),
-            (Usage, "nothing has changed: wrong input, or a running gateway would be cut off"),
+            (
+                Usage,
+                "nothing was changed: the input is invalid, or a running gateway would be cut off",
+            ),
         ],
     },
     ExitCodes {
         commands: &["gateway forget", "region forget"],
         meanings: &[
             (Good, "all gateways have confirmed"),
-            (Unanswered, "some have not: repeat the command there"),
-            (Usage, "an option is wrong"),
+            (Unanswered, "some gateways have not confirmed: repeat the command on them"),
+            (Usage, "an option is invalid"),
         ],
     },
     ExitCodes {
@@ -132,17 +157,17 @@ pub const SPECIFIC: &[ExitCodes] = &[
         meanings: &[
             (Good, "all target regions can be reached"),
             (Problem, "the message cannot be delivered"),
-            (Unanswered, "the gateway does not answer"),
-            (Usage, "an option is wrong, or a name is unknown"),
+            (Unanswered, "the gateway does not reply"),
+            (Usage, "an option is invalid, or a name is unknown"),
         ],
     },
     ExitCodes {
         commands: &["trace"],
         meanings: &[
-            (Good, "messages reach the broker, and answers come back"),
-            (Problem, "they do not, or the pinged node did not answer"),
-            (Unanswered, "the gateway does not answer"),
-            (Usage, "an option is wrong"),
+            (Good, "messages reach the broker, and replies come back"),
+            (Problem, "messages or replies do not get through, or the pinged node did not reply"),
+            (Unanswered, "the gateway does not reply"),
+            (Usage, "an option is invalid"),
         ],
     },
     ExitCodes {
@@ -150,14 +175,14 @@ pub const SPECIFIC: &[ExitCodes] = &[
         meanings: &[
             (Good, "a signal stopped the nodes"),
             (Problem, "a second signal ended them at once, or they cannot run"),
-            (Usage, "the configuration is wrong"),
+            (Usage, "the configuration is invalid"),
         ],
     },
     ExitCodes {
         commands: &["node check"],
         meanings: &[
-            (Good, "the files have no mistakes"),
-            (Problem, "something in them cannot be read"),
+            (Good, "the files are valid"),
+            (Problem, "part of a file cannot be read"),
             (Usage, "a node would not start"),
         ],
     },
@@ -165,8 +190,8 @@ pub const SPECIFIC: &[ExitCodes] = &[
         commands: &["sim run", "sim playbook"],
         meanings: &[
             (Good, "everything went as expected"),
-            (Problem, "a scenario failed, or a run of the playbook stopped"),
-            (Usage, "an option or a file is wrong"),
+            (Problem, "a scenario failed, or a playbook run stopped"),
+            (Usage, "an option or a file is invalid"),
         ],
     },
 ];
@@ -196,8 +221,16 @@ fn section(command: &Command, meanings: &[(Exit, &str)]) -> String {
     let header = *command.get_styles().get_header();
     let mut text = format!("{header}Exit codes:{header:#}");
     for (exit, meaning) in meanings {
-        write!(text, "\n  {:<2}  {meaning}", exit.code())
-            .expect("writing to a string does not fail");
+        // Clap would start the second line of a long meaning in the column of the codes.
+        let mut line = format!("  {:<2} ", exit.code());
+        for word in meaning.split(' ') {
+            if line.len() + 1 + word.len() > LINE_MAX {
+                text.extend(["\n", line.as_str()]);
+                line = " ".repeat("  64 ".len());
+            }
+            line.extend([" ", word]);
+        }
+        text.extend(["\n", line.as_str()]);
     }
     text
 }

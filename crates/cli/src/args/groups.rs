@@ -7,9 +7,9 @@ const FIRST: [&str; 6] = ["lab demo", "config new", "check", "ping", "req", "job
 
 /// The other visible commands by group.
 const GROUPS: [(&str, &[&str]); 8] = [
-    ("More for nodes", &["find", "facts", "tasks", "playbook"]),
+    ("More commands for nodes", &["find", "facts", "tasks", "playbook"]),
     (
-        "Look",
+        "Inspect",
         &[
             "status",
             "regions",
@@ -28,11 +28,11 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Run", &["gateway", "node", "config check"]),
     ("Trust", &["region", "identity"]),
     ("Try and simulate", &["lab up", "sim", "replay"]),
-    ("This program", &["context", "version", "completion", "man"]),
+    ("Other commands", &["context", "version", "completion", "man"]),
 ];
 
 /// The first task of a new user.
-const JOIN: &str = "  As root on each broker of eu, and with the names swapped in us:
+const JOIN: &str = "  Run this as root on each broker in eu. In us, swap the two names:
   antiphon config new --install --region eu --peer us=broker.us.example.net";
 
 /// The options of `antiphon` itself. Clap's list would be in the short help too.
@@ -47,7 +47,7 @@ pub(super) fn lead(command: Command) -> Command {
     let header = *command.get_styles().get_header();
     let section = |title: &str, text: &str| format!("{header}{title}:{header:#}\n{text}");
     let first = section("Start here", &described(&command, &FIRST));
-    let short = [first.clone(), section("More commands, which --help describes", &other_names())];
+    let short = [first.clone(), section("More commands (--help describes them)", &other_names())];
     let mut long = vec![first, section("Join two data centres", JOIN)];
     long.extend(GROUPS.map(|(title, names)| section(title, &described(&command, names))));
     long.push(section("Options", OPTIONS));

@@ -10,12 +10,12 @@ const COMMANDS: [&str; 7] = ["ping", "find", "req", "facts", "tasks", "playbook"
 
 /// The common options by their long names, each with a help text that fits one line.
 const COMMON: [(&str, &str); 8] = [
-    ("job", "Act once on each node; repeat until it exits with 0"),
+    ("job", "Run once per node; rerun until it exits with 0"),
     ("wc", "Only nodes with this class"),
     ("wf", "Only nodes with this fact: name=value"),
-    ("wi", "Only nodes with this name, or a /regex/"),
+    ("wi", "Only nodes with this name; can be a /regex/"),
     ("federations", "Only these regions"),
-    ("batch", "The number of nodes to ask at once"),
+    ("batch", "Send the request to this many nodes at a time"),
     ("group", "Group the replies by value and by region"),
     ("json", "Print JSON"),
 ];
@@ -38,7 +38,7 @@ const HEADINGS: [(&str, &[&str]); 8] = [
         ],
     ),
     ("Output", &["group-by", "show-if", "output", "display", "senders", "sort", "verbose", "np"]),
-    ("Source of tasks", &["server", "modules", "environment"]),
+    ("Where tasks come from", &["server", "modules", "environment"]),
     ("Discovery", &["dm", "do", "query", "discovery-timeout", "discovery-window", "region-fact"]),
     ("Configuration", &["config"]),
     ("Labs", &["lab", "region", "protocol"]),

@@ -22,13 +22,13 @@ use crate::{
 pub enum Command {
     /// Install or configure a gateway, and add or remove regions
     New(Box<installer::Args>),
-    /// Check gateway configurations, and report every problem at once
+    /// Check gateway configurations, and report all their problems
     Check {
         /// Configuration files
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
-    /// Copy renewed certificates for a gateway that `config new --install` has installed
+    /// Copy renewed certificates for a gateway that was installed with `config new --install`
     CopyCertificates(copy::Args),
 }
 

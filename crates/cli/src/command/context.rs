@@ -22,14 +22,14 @@ const NAME_MAX: usize = 64;
 /// The subcommands of `antiphon context`.
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Save a fabric under a name; the first one is in use at once
+    /// Save a fabric under a name; the first one that you save is selected automatically
     Add(AddArgs),
     /// Select the fabric that commands use by default
     Use {
         /// The name of the context
         #[arg(required_unless_present = "none")]
         name: Option<String>,
-        /// Use no context
+        /// Stop using a context
         #[arg(long, conflicts_with = "name")]
         none: bool,
     },
@@ -54,16 +54,16 @@ pub struct AddArgs {
     /// The client certificate for an admin address on TCP
     #[arg(long, value_name = "FILE", requires_all = ["admin", "admin_key", "admin_ca"])]
     admin_certificate: Option<PathBuf>,
-    /// The key of the client certificate
+    /// The private key of the client certificate
     #[arg(long, value_name = "FILE", requires = "admin_certificate")]
     admin_key: Option<PathBuf>,
-    /// The CA of the gateway's certificate
+    /// The CA that issued the gateway's certificate
     #[arg(long, value_name = "FILE", requires = "admin_certificate")]
     admin_ca: Option<PathBuf>,
-    /// The folder of a lab
+    /// The directory of a lab
     #[arg(long, value_name = "DIR")]
     lab: Option<PathBuf>,
-    /// A client's configuration file, for ping, req and so on
+    /// The client configuration file for commands such as ping and req
     #[arg(long, value_name = "FILE", conflicts_with = "lab")]
     client: Option<PathBuf>,
 }

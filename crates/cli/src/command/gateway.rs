@@ -16,13 +16,14 @@ pub enum Command {
         /// The gateway's configuration file
         #[arg(long, short, value_name = "FILE")]
         config: PathBuf,
-        /// Only observe: forward nothing, and record what would be forwarded, for `antiphon observe`
+        /// Forward nothing, and only record what would be forwarded; `antiphon observe` shows the
+        /// result
         #[arg(long)]
         observe: bool,
     },
     /// Apply a changed configuration and policy without a restart, and show what changed
     Reload(Box<reload::Args>),
-    /// Stop expecting a gateway that is gone for good, and is in no list
+    /// Stop expecting a gateway that is permanently gone, and is not in a signed list
     Forget(Box<forget::Args>),
     /// Connect standard input and output to the admin socket; `--admin ssh://` runs this remotely
     #[command(hide = true)]

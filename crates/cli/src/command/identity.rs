@@ -30,26 +30,27 @@ use crate::{
 pub enum Command {
     /// Show the certificates in a file, and the gateway or region that they identify
     Show(LookArgs),
-    /// Check whether a gateway would accept a certificate; exit code 2 if not
+    /// Check whether a gateway would accept a certificate, and exit with 2 if not
     Verify(VerifyArgs),
     /// Create a key, and request a certificate for it from Vault or OpenBao
     Enrol(enrol::Args),
-    /// List what still depends on a CA at all gateways; exit code 2 if it cannot be removed yet
+    /// List what still depends on a CA on all gateways, and exit with 2 if it cannot be removed yet
     Dependents(dependents::Args),
 }
 
 /// The certificate to show, and the rules for judging it.
 #[derive(Clone, Debug, clap::Args)]
 pub struct LookArgs {
-    /// Certificate file (PEM), with the holder's first [default: from the configuration]
+    /// The certificate file (PEM), with the holder's own certificate first [default: from the
+    /// configuration]
     file: Option<PathBuf>,
-    /// Use the CAs, CRLs, fabric and names of this gateway's configuration
+    /// Take the CAs, CRLs, fabric and names from this gateway configuration
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// The trusted CAs (PEM)
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// Certificate revocation lists
+    /// A certificate revocation list (CRL); may be repeated
     #[arg(long, value_name = "FILE")]
     crl: Vec<PathBuf>,
     /// The fabric [default: from a URI in the certificate]

@@ -23,7 +23,7 @@ use crate::{
 /// The subcommands of `antiphon lab`.
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Start a fabric in the background, or restart its stopped parts
+    /// Start a fabric in the background, or restart what has stopped
     Up(UpOptions),
     /// Start one more region, and add it to the running fabric
     Add(AddOptions),

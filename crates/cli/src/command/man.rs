@@ -9,7 +9,7 @@ use crate::{Exit, Failure, output::screen::message};
 /// The arguments of `antiphon man`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// The folder for the pages, which has one file for each command
+    /// The directory to write the pages to, one file for each command
     dir: PathBuf,
 }
 

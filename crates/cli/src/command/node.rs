@@ -16,17 +16,18 @@ pub enum Command {
         /// Configuration files: Antiphon's TOML, or Choria's server.conf
         #[arg(long, short, required = true, num_args = 1.., value_name = "FILE")]
         config: Vec<PathBuf>,
-        /// Emulate this many nodes, named after the configured one
+        /// Emulate this many nodes, with names derived from the configured one
         #[arg(long, value_name = "N")]
         emulate: Option<NonZeroUsize>,
-        /// Connections that the emulated nodes share [default: one for every 50 nodes]
+        /// The number of connections that the emulated nodes share [default: one for every 50
+        /// nodes]
         #[arg(long, value_name = "N", requires = "emulate")]
         connections: Option<NonZeroUsize>,
     },
     /// Check the files of nodes, and report errors and likely mistakes
     Check {
-        /// Configuration files, which are checked with their facts, classes and policies; or single
-        /// files of these kinds
+        /// Configuration files, which are checked together with their facts, classes and policies.
+        /// You can also name a single facts, classes or policy file
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },

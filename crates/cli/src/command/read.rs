@@ -69,15 +69,15 @@ fn check_region(report: &Report, region: Option<&str>) -> Result<(), Failure> {
 /// The output format of the commands that show reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum ReportFormat {
-    /// Tables for people
+    /// Human-readable tables
     #[default]
     #[value(alias = "text")]
     Table,
-    /// Tables with all rows and columns, of any width
+    /// Tables with all rows and columns, however wide they get
     Wide,
-    /// JSON for programs
+    /// JSON, for scripts
     Json,
-    /// The same document as YAML
+    /// The same data as JSON, in YAML
     Yaml,
 }
 

@@ -22,33 +22,34 @@ use crate::{Exit, Failure, identity::files};
 /// The subcommands of `antiphon region`.
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Show the list, or all about one region
+    /// Show the signed list, or the details of one region
     List(show::Args),
     /// Create an operator's key, and print its public key
     Key(keys::Args),
-    /// Describe a new region, with public data only
+    /// Write a request to admit a new region; it contains only public data
     Request(describe::RequestArgs),
-    /// Print the first list, from requests or from a gateway's configuration
+    /// Print the first signed list, built from requests or from a gateway's configuration
     Init(init::Args),
-    /// Admit the region of a request, and print its join file
+    /// Admit the region that a request describes, and print its join file
     Add(change::AddArgs),
     /// Change the CAs or the gateways of a region
     Update(change::UpdateArgs),
-    /// Shut out a gateway or a certificate of a region
+    /// Block a gateway or a certificate of a region
     Revoke(revoke::Args),
     /// Undo revocations
     Reinstate(revoke::ReinstateArgs),
-    /// Shut out a whole region, even if it keeps running
+    /// Block a whole region, even if it keeps running
     Remove(change::RemoveArgs),
-    /// Stop expecting nodes that are gone for good, or such a region that is in no list
+    /// Stop expecting nodes that are permanently gone, or a closed region that is not in a signed
+    /// list
     Forget(forget::Args),
     /// Add your signature to the changes in a file
     Sign(sign::Args),
-    /// Give a file to the fabric, and wait until all gateways have stored it
+    /// Send a change or a list to the fabric, and wait until all gateways have stored it
     Apply(apply::Args),
-    /// Print the list as a file, for config new --join or for --list
+    /// Print the signed list, for use with config new --join or with --list
     Export(source::VerifiedArgs),
-    /// Print the identity section for a gateway that uses no list
+    /// Print the identity section for a gateway that does not use the signed list
     Identity(identity::Args),
 }
 

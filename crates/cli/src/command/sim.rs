@@ -40,7 +40,7 @@ pub fn run(command: Command) -> Result<ExitCode, Failure> {
 /// The number of worlds that are simulated at the same time.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Jobs {
-    /// Number of parallel simulations [default: one for each processor]
+    /// The number of simulations to run in parallel [default: one for each core]
     #[arg(long, short, value_name = "N")]
     jobs: Option<NonZeroUsize>,
 }

@@ -13,9 +13,9 @@ pub(crate) const PUPPET_PORT: u16 = 8140;
 
 // The help shows these headings in the order of their first options. `-h` has only the common options.
 const JOIN: &str = "Install and join, as root on each broker";
-const LATER: &str = "Change it later, with --install";
-const VALUES: &str = "Values, which --install finds on a broker";
-const OTHER: &str = "Join without --peer, by a signed list or by seeds";
+const LATER: &str = "Change an installed gateway, with --install";
+const VALUES: &str = "Settings that --install detects on a broker";
+const OTHER: &str = "Join with a signed list or with seeds, instead of --peer";
 
 /// The arguments of `antiphon config new`. On a terminal, the command asks for missing values.
 #[derive(Clone, Debug, clap::Args)]
@@ -26,8 +26,9 @@ pub struct Args {
     pub(crate) file: PathBuf,
     /// Install and start the gateway
     ///
-    /// Puts the configuration and the files that it names into /etc/antiphon, and starts the service
-    /// antiphon-gateway. On the machine of Choria's broker, --region is enough to begin.
+    /// Puts the configuration and the files that it refers to into /etc/antiphon, and starts the
+    /// antiphon-gateway service. On a machine that runs Choria's broker, you only need --region to
+    /// get started.
     #[arg(long, conflicts_with = "file", help_heading = JOIN)]
     pub(crate) install: bool,
     /// Your name for this broker cluster
@@ -35,58 +36,63 @@ pub struct Args {
     pub(crate) region: Option<RegionId>,
     #[command(flatten)]
     pub(crate) peers: PeerArgs,
-    /// Forward nothing yet
+    /// Do not forward requests yet
     ///
-    /// The gateway only records what it would forward, for `antiphon observe`.
+    /// The gateway only records what it would forward, and `antiphon observe` shows the result.
     #[arg(long, help_heading = JOIN)]
     pub(crate) observe: bool,
-    /// Other teams run the other regions: they may not lift our halts, read our requests or carry our messages
+    /// Use this if other teams run the other regions. They then cannot lift this region's halts,
+    /// read its requests or carry its messages
     #[arg(long, help_heading = JOIN, hide_short_help = true)]
     pub(crate) separate_teams: bool,
-    /// Forward requests, after --observe
+    /// Start forwarding, after --observe
     #[arg(long, requires = "install", conflicts_with = "observe", help_heading = LATER)]
     pub(crate) forward: bool,
-    /// A collective whose requests may pass to and from other regions; repeat it to name all [default:
-    /// mcollective; with --peer, those of Choria's files]
+    /// A collective whose requests are forwarded to and from other regions; repeat the option for
+    /// each collective [default: mcollective; with --peer, the ones in Choria's configuration]
     #[arg(long, value_name = "NAME", help_heading = LATER, hide_short_help = true)]
     pub(crate) collective: Vec<Collective>,
-    /// Carry messages between other regions [default with --install: as the running siblings; else
-    /// on, unless --separate-teams or --hub is given]
+    /// Carry messages between other regions [default with --install: the same as the region's
+    /// running gateways; otherwise on, unless you use --separate-teams or --hub]
     #[arg(long, help_heading = LATER, hide_short_help = true)]
     pub(crate) transit: bool,
-    /// Carry no messages between other regions
+    /// Do not carry messages between other regions
     #[arg(long, conflicts_with = "transit", help_heading = LATER, hide_short_help = true)]
     pub(crate) no_transit: bool,
-    /// The share of its nodes that the region may suddenly lose before commands exit with 2; 100%
-    /// switches that off [default with --install: as the running siblings; in a new region, 25%]
+    /// The percentage of its nodes that the region may suddenly lose before commands exit with 2;
+    /// 100% turns this check off [default with --install: the same as the region's running
+    /// gateways; in a new region, 25%]
     #[arg(long, value_name = "SHARE", value_parser = percent, help_heading = LATER, hide_short_help = true)]
     pub(crate) may_lose: Option<u8>,
-    /// The time for which jobs and --strict miss an absent node, at most 30d [default with --install:
-    /// as the running siblings; in a new region, 1d]
+    /// How long an offline node still counts as missing for jobs and --strict, at most 30d [default
+    /// with --install: the same as the region's running gateways; in a new region, 1d]
     #[arg(long, value_name = "TIME", value_parser = super::known_for::parse, help_heading = LATER, hide_short_help = true)]
     pub(crate) known_for: Option<Duration>,
-    /// Replace an existing file. With --install: forget earlier options and edits, except for policy,
-    /// audit log, transit, --may-lose and --known-for
+    /// Replace an existing file. With --install, discard earlier options and manual edits, but keep
+    /// the policy, the audit log, the transit setting, --may-lose and --known-for
     #[arg(long, help_heading = LATER, hide_short_help = true)]
     pub(crate) force: bool,
     /// The gateway's certificate (PEM). If it contains a URI antiphon://FABRIC/REGION/GATEWAY,
     /// --fabric, --region and --gateway are not needed
     #[arg(long, value_name = "FILE", help_heading = VALUES, hide_short_help = true)]
     pub(crate) certificate: Option<PathBuf>,
-    /// The key of the certificate
+    /// The certificate's private key
     #[arg(long, value_name = "FILE", help_heading = VALUES, hide_short_help = true)]
     pub(crate) key: Option<PathBuf>,
-    /// The CA of the broker, and of the other gateways unless a list names theirs
+    /// The CA of the broker. It also applies to the other gateways, unless a signed list specifies
+    /// their CAs
     #[arg(long, value_name = "FILE", help_heading = VALUES, hide_short_help = true)]
     pub(crate) ca: Option<PathBuf>,
-    /// A server of the region's broker: HOST:4222, or nats://HOST:4222 without TLS; may be repeated
+    /// A server in the region's broker cluster: HOST:4222, or nats://HOST:4222 without TLS; may be
+    /// repeated
     #[arg(long, value_name = "URL", value_parser = server, help_heading = VALUES, hide_short_help = true)]
     pub(crate) broker: Vec<ServerUrl>,
-    /// The monitoring port of a server; may be repeated [default: http://HOST:8222 of each server]
+    /// A broker server's monitoring endpoint; may be repeated [default: http://HOST:8222 for each
+    /// server]
     #[arg(long, value_name = "URL", help_heading = VALUES, hide_short_help = true)]
     pub(crate) monitor: Vec<MonitorUrl>,
-    /// The address for gateways of other regions [default: the host name in the certificate, or else
-    /// this host's full name; port 7440]
+    /// The address at which gateways in other regions reach this one [default: port 7440 at the
+    /// host name in the certificate, or else at this host's full name]
     #[arg(long, value_name = "HOST:PORT", help_heading = VALUES, hide_short_help = true)]
     pub(crate) advertise: Option<Endpoint>,
     /// The name of the fabric, which is the same in all regions [default with --peer: choria]
@@ -95,11 +101,11 @@ pub struct Args {
     /// The name of the gateway, such as eu-1
     #[arg(long, value_name = "NAME", help_heading = VALUES, hide_short_help = true)]
     pub(crate) gateway: Option<GatewayId>,
-    /// A certificate that this region's nodes accept as privileged. With it, the gateway vouches for
-    /// the callers of all listed regions, or of those with --peer-ca
+    /// A certificate that this region's nodes accept as privileged. The gateway uses it to vouch
+    /// for callers from all regions in the signed list, or from the regions given with --peer-ca
     #[arg(long, value_name = "FILE", requires_all = ["other_regions", "vouch_key"], help_heading = VALUES, hide_short_help = true)]
     pub(crate) vouch_certificate: Option<PathBuf>,
-    /// The key of that certificate
+    /// The private key of the privileged certificate
     #[arg(long, value_name = "FILE", requires = "vouch_certificate", help_heading = VALUES, hide_short_help = true)]
     pub(crate) vouch_key: Option<PathBuf>,
     /// The signed list of regions, from `antiphon region init`, `add` or `export`. It supplies the
@@ -109,15 +115,16 @@ pub struct Args {
     /// Accept the list only if it has this fingerprint
     #[arg(long, value_name = "TEXT", requires = "join", help_heading = OTHER, hide_short_help = true)]
     pub(crate) fingerprint: Option<String>,
-    /// Make the region a site of this hub: it dials only the hub, and needs no open port. Its
-    /// seeds are the hub's gateways in the list, or those of --seed; may be repeated
+    /// Make the region a site of this hub, so that it connects only to the hub and needs no open
+    /// port. It first connects to the hub's gateways in the signed list, or to those given with
+    /// --seed. May be repeated
     #[arg(long, value_name = "REGION", help_heading = OTHER, hide_short_help = true)]
     pub(crate) hub: Vec<RegionId>,
-    /// A gateway of another region; may be repeated
+    /// A gateway in another region to connect to first; may be repeated
     #[arg(long, value_name = "HOST:PORT", help_heading = OTHER, hide_short_help = true)]
     pub(crate) seed: Vec<Endpoint>,
-    /// The region and host name of another gateway whose certificate contains no antiphon:// URI;
-    /// may be repeated
+    /// The region and host name of another gateway, if its certificate does not contain an
+    /// antiphon:// URI; may be repeated
     #[arg(long = "name", value_name = "REGION=DNS", value_parser = name, help_heading = OTHER, hide_short_help = true)]
     pub(crate) names: Vec<(RegionId, String)>,
 }
@@ -128,18 +135,20 @@ pub struct Args {
 pub(crate) struct PeerArgs {
     /// Another region and all its brokers
     ///
-    /// Name the machines as their certificates do. May be repeated, and a later run adds to the
-    /// earlier ones.
+    /// Use the host names that are in the brokers' certificates. You can repeat the option, and a
+    /// later run adds to the peers of earlier runs.
     #[arg(long, value_name = "REGION=HOST,...", value_parser = peer, help_heading = JOIN)]
     pub(crate) peer: Vec<Peer>,
-    /// The CA of a region that has its own
+    /// Another region's CA, if it differs
     ///
-    /// The file should also contain its CRL. May be repeated. The gateway then asks this region's
-    /// Puppet CA for a certificate to vouch for these callers.
+    /// The file should also contain the CA's CRL. You can repeat the option. The gateway then
+    /// requests a privileged certificate from this region's Puppet CA, so that it can vouch for the
+    /// other region's callers.
     #[arg(long, value_name = "REGION=FILE", value_parser = peer_ca, help_heading = JOIN)]
     pub(crate) peer_ca: Vec<(RegionId, PathBuf)>,
-    /// Ask the Puppet CA for a certificate HOST.antiphon, and use it instead of the agent's. Needed on
-    /// a Puppet Server, whose key may sign certificates. An installed gateway switches in a second run
+    /// Request a certificate named HOST.antiphon from the Puppet CA, and use it instead of the
+    /// Puppet agent's. You need this on a Puppet Server, whose key is allowed to sign certificates.
+    /// A gateway that is already installed switches to it when you run the command a second time
     #[arg(long, help_heading = JOIN, hide_short_help = true)]
     pub(crate) own_certificate: bool,
     /// Remove another region, or a broker
@@ -147,41 +156,41 @@ pub(crate) struct PeerArgs {
     /// The broker may be in any region. May be repeated.
     #[arg(long, value_name = "REGION|HOST", value_delimiter = ',', help_heading = LATER)]
     pub(crate) remove: Vec<String>,
-    /// Where callers of other CAs keep their names, accept only those in this machine's
+    /// Where callers from other CAs keep their own names, accept only the names in this machine's
     /// certname_whitelist, as a new installation does
     #[arg(long, help_heading = LATER, hide_short_help = true)]
     pub(crate) apply_whitelist: bool,
-    /// Replace the key and the certificate to vouch with
+    /// Replace the privileged certificate and its key
     #[arg(long, conflicts_with = "vouch_certificate", help_heading = LATER, hide_short_help = true)]
     pub(crate) renew_vouch: bool,
-    /// Replace the key and the certificate of --own-certificate
+    /// Replace the certificate that --own-certificate requested, and its key
     #[arg(long, help_heading = LATER, hide_short_help = true)]
     pub(crate) renew_certificate: bool,
-    /// The configuration of Choria's broker [default: /etc/choria/broker.conf]
+    /// The Choria broker's configuration file [default: /etc/choria/broker.conf]
     #[arg(long, value_name = "FILE", help_heading = VALUES, hide_short_help = true)]
     pub(crate) choria_config: Option<PathBuf>,
     /// The name in this machine's certificate [default: the broker's identity]
     #[arg(long, value_name = "NAME", value_parser = host, help_heading = VALUES, hide_short_help = true)]
     pub(crate) host: Option<String>,
-    /// The other broker machines of this region [default: the peers of the broker]
+    /// The other broker machines in this region [default: the broker's peers]
     #[arg(long, value_name = "HOST,...", value_delimiter = ',', value_parser = host, help_heading = VALUES, hide_short_help = true)]
     pub(crate) sibling: Vec<String>,
-    /// The list of revoked certificates [default: that of Puppet's agent]
+    /// The certificate revocation list (CRL) [default: the Puppet agent's CRL]
     #[arg(long, value_name = "FILE", help_heading = VALUES, hide_short_help = true)]
     pub(crate) crl: Option<PathBuf>,
-    /// Use no list of revoked certificates for links
+    /// Do not use a CRL for links
     #[arg(long, conflicts_with = "crl", help_heading = VALUES, hide_short_help = true)]
     pub(crate) no_crl: bool,
-    /// Use no monitoring port
+    /// Do not use the brokers' monitoring endpoints
     #[arg(long, conflicts_with = "monitor", help_heading = VALUES, hide_short_help = true)]
     pub(crate) no_monitors: bool,
-    /// The Puppet CA to ask for certificates [default: that of Puppet's agent]
+    /// The Puppet CA to request certificates from [default: the one that the Puppet agent uses]
     #[arg(long, value_name = "HOST[:PORT]", value_parser = puppet_ca, help_heading = VALUES, hide_short_help = true)]
     pub(crate) puppet_ca: Option<Endpoint>,
-    /// The name of the certificate to vouch with [default: HOST.privileged.mcollective]
+    /// The name of the privileged certificate [default: HOST.privileged.mcollective]
     #[arg(long, value_name = "NAME", value_parser = host, help_heading = VALUES, hide_short_help = true)]
     pub(crate) vouch_name: Option<String>,
-    /// The time to wait until a requested certificate is signed [default: 10m]
+    /// How long to wait for a requested certificate to be signed [default: 10m]
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, help_heading = VALUES, hide_short_help = true)]
     pub(crate) wait: Option<Duration>,
 }

@@ -23,10 +23,10 @@ pub struct PickArgs {
     /// Show only rows with this value in this column; * matches any text; may be repeated
     #[arg(short, long, value_name = "COLUMN=VALUE")]
     filter: Vec<Filter>,
-    /// Show only rows of this region: short for --filter region=REGION
+    /// Show only rows for this region; short for --filter region=REGION
     #[arg(id = "only_region", long = "region", value_name = "REGION")]
     region: Option<String>,
-    /// Show only rows in this state: short for --filter state=STATE
+    /// Show only rows in this state; short for --filter state=STATE
     #[arg(id = "only_state", long = "state", value_name = "STATE")]
     state: Option<String>,
     /// Sort by this column

@@ -48,14 +48,15 @@ const POLL: Duration = Duration::from_millis(200);
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Which gateway")]
 pub struct AdminArgs {
-    /// The gateway's admin address, unix:PATH, host:port or ssh[+sudo]://[USER@]HOST[:PORT][/SOCKET]
-    /// [default: $ANTIPHON_ADMIN, or the only socket in /run/antiphon]
+    /// The gateway's admin address: unix:PATH, host:port or
+    /// ssh[+sudo]://[USER@]HOST[:PORT][/SOCKET] [default: $ANTIPHON_ADMIN, or the only socket in
+    /// /run/antiphon]
     #[arg(long, value_name = "ADDR")]
     admin: Option<Address>,
-    /// Use the first gateway of the lab in this folder
+    /// Use the first gateway of the lab in this directory
     #[arg(long, value_name = "DIR", conflicts_with = "admin")]
     lab: Option<PathBuf>,
-    /// Use the lab's gateway of this name
+    /// Use the lab gateway with this name
     #[arg(long, value_name = "NAME")]
     gateway: Option<GatewayId>,
     /// The client certificate, key and CA for an address on TCP.

@@ -111,11 +111,21 @@ fn short_help_of_the_client_fits_one_screen() {
 #[test]
 fn options_of_a_request_begin_with_the_job_and_end_with_labs() {
     let help = antiphon(&["req", "--help"]);
-    let options = stdout(&help).lines().map(str::trim).filter(|line| line.starts_with("--"));
+    let options = stdout(&help).lines().filter(|line| line.starts_with("      --")).map(str::trim);
     let options: Vec<&str> = options.filter_map(|line| line.split(' ').next()).collect();
     assert_eq!(options.first(), Some(&"--job"));
     assert!(options.ends_with(&["--lab", "--region", "--protocol"]), "{options:?}");
     assert!(stdout(&help).contains("\nLabs:\n") && stdout(&help).contains("\nExit codes:\n"));
+}
+
+#[test]
+fn exit_code_1_is_explained_for_strict_and_for_jobs() {
+    for line in ["--help", "req --help", "tasks run --help", "playbook run --help"] {
+        let help = antiphon(&line.split(' ').collect::<Vec<_>>());
+        let (_, codes) = stdout(&help).split_once("Exit codes:").unwrap();
+        let (_, meaning) = codes.split_once("\n  2 ").unwrap().0.split_once("\n  1 ").unwrap();
+        assert!(meaning.contains("--strict") && meaning.contains("--job"), "{line}: {meaning}");
+    }
 }
 
 #[test]

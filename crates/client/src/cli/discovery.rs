@@ -36,20 +36,20 @@ pub struct DiscoveryArgs {
     /// or stdin [default: as configured]
     #[arg(long = "dm", value_name = "METHOD")]
     pub method: Option<String>,
-    /// An option for the discovery method: command for external, file for inventory and flatfile;
-    /// external programs get all options
+    /// An option for the discovery method: command=... for external, file=... for inventory and
+    /// flatfile. An external program receives all options
     #[arg(long = "do", value_name = "NAME=VALUE", value_parser = option)]
     pub options: Vec<(String, String)>,
-    /// Ask PuppetDB for the nodes with this query in PQL
+    /// Select the nodes with this PuppetDB query (PQL)
     #[arg(long, value_name = "PQL", conflicts_with = "nodes")]
     pub query: Option<String>,
-    /// The time to wait for nodes during discovery, in seconds
+    /// How long to wait for nodes during discovery, in seconds
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub discovery_timeout: Option<Duration>,
-    /// Stop discovery when no node has answered for 300 ms
+    /// End discovery when no node has replied for 300 ms
     #[arg(long)]
     pub discovery_window: bool,
-    /// A file with a list of nodes, as text, .csv, .json or .yaml; - is standard input
+    /// Read the nodes from this file: plain text, .csv, .json or .yaml; - means standard input
     #[arg(long, value_name = "FILE")]
     pub nodes: Option<PathBuf>,
     /// The folder at which relative paths in `options` start. By default the working folder.

@@ -44,7 +44,7 @@ pub struct FindArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
-    /// Also show the number of nodes and the duration
+    /// Also show the node count and the time taken
     #[arg(short = 'v', long)]
     pub verbose: bool,
     /// The region of a gateway near the client. An inventory uses it as the name of the client's own

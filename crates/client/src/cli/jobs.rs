@@ -46,15 +46,15 @@ pub struct JobsArgs {
 #[derive(Clone, Debug, Subcommand)]
 #[non_exhaustive]
 pub enum JobsCommand {
-    /// Show the nodes of a job by their state
+    /// Show a job's nodes, grouped by state
     Show(JobArgs),
     /// The same as [`Self::RetryNodes`] without names. The command line gives only that variant.
     #[command(skip)]
     Retry(RetryArgs),
-    /// Let the next run repeat the action on failed, silent or named nodes; without names, also end a hold
+    /// Let the next run repeat the action on failed, silent or named nodes; without names, also release a hold
     #[command(name = "retry")]
     RetryNodes(RetryNodesArgs),
-    /// Let a job finish without some nodes, or without a region
+    /// Let a job finish without certain nodes, or without a region
     Dismiss(DismissArgs),
     /// Remove a job; running its command again would then repeat the action on all nodes
     Forget(JobArgs),

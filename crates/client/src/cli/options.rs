@@ -17,21 +17,21 @@ use crate::filter::FilterWords;
 /// The options that choose the configuration.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ConnectArgs {
-    /// Configuration file: Choria's client.conf, or TOML if the name ends in .toml [default:
-    /// Choria's usual places]
+    /// The configuration file: Choria's client.conf, or TOML if the name ends in .toml [default:
+    /// Choria's usual files]
     #[arg(long, value_name = "FILE", conflicts_with = "lab")]
     pub config: Option<PathBuf>,
-    /// Use the client and the brokers of a lab
+    /// Connect to the lab in this directory, as its client
     #[arg(long, value_name = "DIR")]
     pub lab: Option<PathBuf>,
-    /// The region of the lab whose broker is used; --federations selects nodes [default: the first
-    /// region]
+    /// The lab region whose broker the client connects to; to select nodes by region, use
+    /// --federations [default: the first region]
     #[arg(long, value_name = "NAME")]
     pub region: Option<String>,
     /// The version of Choria's protocol to use in the lab
     #[arg(long, value_enum, default_value = "v1", requires = "lab")]
     pub protocol: Protocol,
-    /// Ask only these regions, or these members of a Choria Federation
+    /// Send the request only to these regions, or to these members of a Choria Federation
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub federations: Vec<String>,
 }
@@ -58,22 +58,22 @@ pub struct FilterArgs {
     /// value can be a /regex/
     #[arg(short = 'F', long = "wf", value_name = "FACT")]
     pub facts: Vec<String>,
-    /// Only nodes with this configuration management class, or a /regex/
+    /// Only nodes with this configuration management class; can be a /regex/
     #[arg(short = 'C', long = "wc", value_name = "CLASS")]
     pub classes: Vec<String>,
-    /// Only nodes with this agent, or a /regex/
+    /// Only nodes with this agent; can be a /regex/
     #[arg(short = 'A', long = "wa", value_name = "AGENT")]
     pub agents: Vec<String>,
-    /// Only nodes with this name, or a /regex/
+    /// Only nodes with this name; can be a /regex/
     #[arg(short = 'I', long = "wi", value_name = "IDENTITY")]
     pub identities: Vec<String>,
     /// Only nodes with these facts and classes, separated by spaces
     #[arg(short = 'W', long = "with", value_name = "FILTER")]
     pub combined: Vec<String>,
-    /// Only nodes that match this expression over agents, classes and facts
+    /// Only nodes whose agents, classes and facts match this expression
     #[arg(short = 'S', long = "select", value_name = "EXPR")]
     pub compound: Option<String>,
-    /// The collective to ask [default: the main collective]
+    /// The collective to send the request to [default: the main collective]
     #[arg(short = 'T', long = "target", value_name = "COLLECTIVE")]
     pub target: Option<String>,
 }

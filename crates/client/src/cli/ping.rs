@@ -42,16 +42,16 @@ pub struct PingArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
-    /// Stop after this number of answers
+    /// Stop after this many replies
     #[arg(long, value_name = "N")]
     pub expect: Option<usize>,
-    /// The time to wait for answers, in seconds [default: the discovery timeout]
+    /// How long to wait for replies, in seconds [default: the discovery timeout]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub timeout: Option<Duration>,
-    /// Only show the names of the nodes
+    /// Show only the names of the nodes
     #[arg(long)]
     pub names: bool,
-    /// Only show the statistics
+    /// Show only the statistics
     #[arg(long, conflicts_with = "names")]
     pub silent: bool,
 }

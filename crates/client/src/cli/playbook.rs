@@ -42,19 +42,19 @@ use crate::tasks::Source;
 /// The commands of `antiphon playbook`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum PlaybookCommand {
-    /// Check a playbook for mistakes, without asking any node
+    /// Check a playbook for mistakes, without contacting any node
     Check(CheckArgs),
-    /// Show what a playbook would ask of which nodes, wave by wave, without running it
+    /// Show which nodes would run which steps, wave by wave, without running the playbook
     Plan(Box<PlanArgs>),
     /// Run a playbook
     Run(Box<RunPlaybookArgs>),
     /// Resume a run that was interrupted
     Resume(Box<ResumeArgs>),
-    /// Undo the steps of a run that have not been undone
+    /// Undo the steps of a run, except those already undone
     Undo(Box<UndoArgs>),
     /// Stop a run: wait for the current step, then undo the completed ones
     Stop(StopArgs),
-    /// List the runs of this user on this host
+    /// List your playbook runs on this host
     List(ListRunsArgs),
     /// Show the events of a run, and how to continue it
     Show(ShowRunArgs),
@@ -91,10 +91,10 @@ fn end(result: Result<Exit, PlaybookError>, console: &mut Console) -> ExitCode {
 /// A playbook and its inputs.
 #[derive(Clone, Debug, Default, Args)]
 pub struct FileArgs {
-    /// The file of the playbook
+    /// The playbook file
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// The inputs of the playbook, as name=value
+    /// The playbook's inputs, as name=value
     #[arg(value_name = "NAME=VALUE")]
     pub inputs: Vec<String>,
 }
@@ -102,10 +102,10 @@ pub struct FileArgs {
 /// The options that choose the source of tasks.
 #[derive(Clone, Debug, Default, Args)]
 pub struct TasksFromArgs {
-    /// The Puppet Server that has the tasks [default: as configured]
+    /// The Puppet Server to get the tasks from [default: as configured]
     #[arg(long, value_name = "URL", conflicts_with = "modules")]
     pub server: Option<String>,
-    /// Read the tasks from these folders of modules, instead of a Puppet Server
+    /// Read the tasks from these module directories instead of a Puppet Server
     #[arg(long, value_name = "DIR[:DIR]", value_delimiter = ':')]
     pub modules: Vec<PathBuf>,
 }

@@ -36,11 +36,11 @@ pub struct ReqArgs {
     /// The configuration options.
     #[command(flatten)]
     pub connect: ConnectArgs,
-    /// The agent to ask
+    /// The agent; without an action, its actions are listed
     pub agent: String,
-    /// The action to run
+    /// The action to run; add -h to see its inputs
     pub action: String,
-    /// Inputs of the action, as name=value
+    /// The action's inputs, as name=value
     #[arg(value_name = "NAME=VALUE")]
     pub inputs: Vec<String>,
     /// The filter options.
@@ -55,26 +55,27 @@ pub struct ReqArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
-    /// The answers to show [default: as the agent's DDL specifies]
+    /// Which replies to show [default: as the agent's DDL specifies]
     #[arg(long, value_enum, value_name = "WHICH")]
     pub display: Option<DisplayArg>,
-    /// Print only the names of the nodes that answered, or of those that --display selects
+    /// Print only the names of the nodes that replied, including failed ones, or of those that
+    /// --display selects
     #[arg(long, conflicts_with_all = ["json", "output", "verbose", "reply_to"])]
     pub senders: bool,
-    /// Sort the answers by the names of the nodes
+    /// Sort the replies by node name
     #[arg(long)]
     pub sort: bool,
-    /// Show the data of answers as it was received, and all statistics
+    /// Show each reply's data as it was received, and all statistics
     #[arg(short = 'v', long)]
     pub verbose: bool,
     /// Do not show a progress bar
     #[arg(long = "np")]
     pub no_progress: bool,
-    /// The time to wait for a batch, in seconds [default: the agent's timeout plus the discovery
-    /// timeout]
+    /// How long to wait for the replies of each batch, in seconds [default: the agent's timeout
+    /// plus the discovery timeout]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub timeout: Option<Duration>,
-    /// Send the answers to this subject, and do not wait for them
+    /// Have the nodes send their replies to this subject, and do not wait for them
     #[arg(long, value_name = "SUBJECT")]
     pub reply_to: Option<String>,
 }
@@ -82,16 +83,17 @@ pub struct ReqArgs {
 /// The options that limit how many nodes are asked, and how many at once.
 #[derive(Clone, Debug, Default, Args)]
 pub struct BatchArgs {
-    /// The number of nodes to ask at once
+    /// Send the request to this many nodes at a time
     #[arg(long, value_name = "SIZE")]
     pub batch: Option<usize>,
     /// The pause between two batches, in seconds [default: 1]
     #[arg(long, value_name = "SECONDS", value_parser = seconds, requires = "batch")]
     pub batch_sleep: Option<Duration>,
-    /// The maximum number of nodes to ask: 10 or 10%; with --job, in all its runs
+    /// Send the request to at most this many nodes, such as 10 or 10%. With --job, the limit covers
+    /// all runs together
     #[arg(long, value_name = "LIMIT")]
     pub limit: Option<String>,
-    /// Select the limited nodes at random; the same seed selects the same nodes
+    /// Choose the nodes for --limit at random; the same seed chooses the same nodes
     #[arg(long, value_name = "SEED", requires = "limit")]
     pub limit_seed: Option<u64>,
 }
@@ -99,13 +101,13 @@ pub struct BatchArgs {
 /// The answers to show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum DisplayArg {
-    /// Successful answers.
+    /// Successful replies.
     Ok,
-    /// Failed answers.
+    /// Failed replies.
     Failed,
-    /// All answers.
+    /// All replies.
     All,
-    /// No answers.
+    /// No replies.
     None,
 }
 

@@ -25,9 +25,9 @@ use crate::environment::Environment;
 pub enum TasksCommand {
     /// List the available tasks
     List(ListArgs),
-    /// Show the description, the inputs and the files of a task
+    /// Show a task's description, inputs and files
     Show(ShowArgs),
-    /// Run a task on nodes, and wait until it has ended
+    /// Run a task on nodes, and wait for it to finish
     Run(Box<RunArgs>),
     /// Show the state of a task on its nodes
     Status(Box<StatusArgs>),

@@ -14,13 +14,13 @@ use crate::wait;
 /// The options of `antiphon lab add`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AddOptions {
-    /// Folder of the lab
+    /// The lab's directory
     #[arg(long, value_name = "DIR")]
     pub dir: PathBuf,
-    /// Number of gateways in the new region
+    /// The number of gateways in the new region
     #[arg(long, default_value_t = 2, value_name = "N")]
     pub gateways: usize,
-    /// Number of nodes in the new region, all with protocol v1
+    /// The number of nodes in the new region, which all use protocol v1
     #[arg(long, default_value_t = 10, value_name = "N")]
     pub nodes: usize,
 }
@@ -30,7 +30,7 @@ pub struct AddOptions {
 pub struct RemoveOptions {
     /// The region
     pub region: String,
-    /// Folder of the lab
+    /// The lab's directory
     #[arg(long, value_name = "DIR")]
     pub dir: PathBuf,
 }

@@ -17,10 +17,11 @@ const MARGIN: Duration = Duration::from_secs(10);
 /// The arguments of `antiphon drain`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Maximum duration, such as 10s or 2m [default: from the gateway's configuration]
+    /// The longest time that the drain may take, such as 10s or 2m [default: from the gateway's
+    /// configuration]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     grace: Option<Duration>,
-    /// Wait until the gateway has exited, and report any loss
+    /// Wait until the gateway has exited, and report any lost messages
     #[arg(long)]
     wait: bool,
     #[command(flatten)]

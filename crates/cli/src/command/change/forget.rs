@@ -23,7 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The arguments of `antiphon gateway forget`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// The gateway that is gone
+    /// The gateway that no longer exists
     #[arg(value_name = "GATEWAY")]
     name: GatewayId,
     #[command(flatten)]

@@ -42,7 +42,8 @@ pub struct HaltArgs {
     what: What,
     #[command(flatten)]
     terms: Terms,
-    /// Keep this region's halt of the same subject if it lasts longer; for scheduled jobs
+    /// If this region already has a longer halt for the same requests, keep that one; useful in
+    /// scheduled scripts
     #[arg(long)]
     no_shorten: bool,
     #[command(flatten)]
@@ -56,10 +57,10 @@ pub struct HaltArgs {
 pub struct ResumeArgs {
     #[command(flatten)]
     what: What,
-    /// Lift all halts that are in force here, and all of this region
+    /// Lift every halt that applies here, and every halt that this region has issued
     #[arg(long, conflicts_with_all = ["collective", "caller", "between"])]
     all: bool,
-    /// Lift only the halts that this region has given
+    /// Lift only the halts that this region has issued
     #[arg(long)]
     own: bool,
     /// The reason, which is shown to all operators
@@ -73,14 +74,14 @@ pub struct ResumeArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 struct Wait {
-    /// The longest time to wait until the other gateways have confirmed; 0s waits for no confirmation
+    /// How long to wait for the other gateways to confirm; with 0s, the command does not wait
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = wait)]
     wait: Duration,
 }
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum List {
-    /// Show the halts of all regions, and the links that are held down
+    /// Show the halts of all regions, and the links that were taken out of service
     List {
         /// Also show the halts that were lifted, and who lifted them
         #[arg(long)]
@@ -93,11 +94,11 @@ enum List {
 #[derive(Clone, Debug, clap::Args)]
 #[group(multiple = false)]
 struct What {
-    /// Requests of this collective
+    /// Requests in this collective
     #[arg(long, value_name = "NAME")]
     collective: Option<Collective>,
-    /// Requests of this caller: choria=alice.mcollective, or alice.mcollective for short; * matches
-    /// any characters
+    /// Requests from this caller, such as choria=alice.mcollective or just alice.mcollective; *
+    /// matches any characters
     #[arg(long, value_name = "CALLER", value_parser = caller)]
     caller: Option<Pattern>,
     /// Requests between two regions, in both directions
@@ -108,10 +109,10 @@ struct What {
 /// The duration and the reason of an operator's order.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Terms {
-    /// Duration, such as 30m or 12h, at most 30d [default: 30d]
+    /// How long it lasts, such as 30m or 12h; at most 30d [default: 30d]
     #[arg(long = "for", value_name = "TIME", value_parser = lasts)]
     lasts: Option<Duration>,
-    /// Last until it is lifted, however long that takes
+    /// Never expire; it lasts until an operator lifts it
     #[arg(long, conflicts_with = "lasts")]
     forever: bool,
     /// The reason, which is shown to all operators

@@ -18,8 +18,8 @@ use crate::{
 /// The subcommands of `antiphon link`.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum Command {
-    /// Send no messages over the links to a region; they take other routes, and gateways still use
-    /// the links for control data
+    /// Stop sending messages over the links to a region. Messages take other routes, and the
+    /// gateways still use these links for control data
     Down {
         /// The other region
         region: RegionId,
@@ -28,7 +28,7 @@ pub enum Command {
         #[command(flatten)]
         admin: AdminArgs,
     },
-    /// Use the links to a region again
+    /// Put the links to a region back into service
     Up {
         /// The other region
         region: RegionId,

@@ -25,9 +25,9 @@ pub struct Args {
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Change {
-    /// Forward the requests of a collective, at all gateways of the region
+    /// Start forwarding a collective's requests, on all gateways of the region
     Off(ChangeArgs),
-    /// Only observe the requests of a collective, at all gateways of the region
+    /// Stop forwarding a collective's requests and only observe them, on all gateways of the region
     On(ChangeArgs),
 }
 

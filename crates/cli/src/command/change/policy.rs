@@ -31,16 +31,16 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// The subcommands of `antiphon policy`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Command {
-    /// Show the policy in force, and how many messages each rule applied to
+    /// Show the current policy, and how many messages each rule has matched
     Show(ReadArgs),
     /// Apply a policy without a restart; requests in progress are not affected
     Apply(ApplyArgs),
-    /// Check a policy file and report every problem; needs no gateway
+    /// Check a policy file and report every problem; works without a gateway
     Check {
         /// The policy file
         file: PathBuf,
-        /// The file that it will replace. Names that no request can match are then only errors if
-        /// they are new, because earlier releases accepted them
+        /// The policy file that this one will replace. A name that no request can match is then an
+        /// error only if it is new, because earlier releases accepted such names
         #[arg(long, value_name = "FILE")]
         replaces: Option<PathBuf>,
     },
@@ -49,10 +49,11 @@ pub enum Command {
 /// The arguments of `antiphon policy apply`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ApplyArgs {
-    /// The policy file, which applies until the next change or restart [default: the configured
-    /// file, read again]
+    /// The policy file, which applies until the next change or restart [default: reread the
+    /// configured file]
     file: Option<PathBuf>,
-    /// Only show what would change for the requests of the last minutes
+    /// Only show how the new policy would have treated the requests of the last few minutes
+    /// differently
     #[arg(long)]
     dry_run: bool,
     /// Output format

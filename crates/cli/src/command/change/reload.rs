@@ -24,16 +24,18 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// The arguments of `antiphon gateway reload`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Reload all gateways of this gateway's region, one after the other; each reads its own files
+    /// Reload all gateways in this gateway's region, one at a time; each reads its own files
     #[arg(long)]
     whole_region: bool,
     /// Only check the files, and show what would change
     #[arg(long)]
     dry_run: bool,
-    /// Apply new signers even if the admission of the gateway's own region then lapses
+    /// Apply the new signers even if the gateway's own region is then no longer admitted to the
+    /// fabric
     #[arg(long)]
     force: bool,
-    /// Forget the removals and revocations that a sibling has sent, and that the gateway cannot verify
+    /// Discard the removals and revocations that another gateway of the region has sent, and that
+    /// this gateway cannot verify
     #[arg(long, conflicts_with = "dry_run")]
     end_disputes: bool,
     #[command(flatten)]

@@ -16,9 +16,9 @@ use crate::{
 /// The arguments of `antiphon identity dependents`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// File with the old CA (PEM), and without the new one
+    /// A file that contains the old CA (PEM), but not the new one
     file: PathBuf,
-    /// Timeout for the answers of other gateways
+    /// How long to wait for other gateways to reply
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = humantime::parse_duration)]
     timeout: Duration,
     /// Output format

@@ -20,14 +20,14 @@ use crate::{
 /// The arguments of `antiphon identity enrol`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Enrol the gateway of this configuration, with the settings in [identity.vault], and write
-    /// the files of [link] tls
+    /// Enrol the gateway that this configuration describes: use its [identity.vault] settings, and
+    /// write the files named in [link] tls
     #[arg(long, value_name = "FILE", conflicts_with_all = ["address", "role", "certificate"])]
     config: Option<PathBuf>,
     /// The URL of Vault
     #[arg(long, env = "VAULT_ADDR", required_unless_present = "config")]
     address: Option<VaultUrl>,
-    /// The CA of Vault's certificate (PEM)
+    /// The CA that issued Vault's certificate (PEM)
     #[arg(long, value_name = "FILE", env = "VAULT_CACERT")]
     vault_ca: Option<PathBuf>,
     /// Vault's namespace
@@ -39,10 +39,10 @@ pub struct Args {
     /// The role ID of the AppRole
     #[arg(long, value_name = "ID", required_unless_present = "config")]
     role_id: Option<String>,
-    /// The file with the secret ID
+    /// The file that contains the secret ID
     #[arg(long, value_name = "FILE")]
     secret_id_file: Option<PathBuf>,
-    /// The file contains a wrapping token instead of the secret ID
+    /// Treat the content of --secret-id-file as a wrapping token, not as the secret ID
     #[arg(long)]
     wrapped: bool,
     /// The path at which the PKI is mounted
@@ -64,19 +64,20 @@ pub struct Args {
     /// The lifetime of the certificate [default: from the PKI role]
     #[arg(long, value_parser = humantime::parse_duration)]
     ttl: Option<std::time::Duration>,
-    /// The type of the key; Choria's protocol v1 needs RSA
+    /// The key type; Choria's protocol v1 needs RSA
     #[arg(long, value_enum, default_value_t)]
     key_type: Kind,
-    /// The file for the certificate
+    /// The file to write the certificate to
     #[arg(long, value_name = "FILE", required_unless_present = "config")]
     certificate: Option<PathBuf>,
-    /// The file for its key
+    /// The file to write the private key to
     #[arg(long, value_name = "FILE", required_unless_present = "config")]
     key: Option<PathBuf>,
-    /// The file with the CAs; written if it does not exist
+    /// The file with the CA certificates; it is created if it does not exist
     #[arg(long, value_name = "FILE", required_unless_present = "config")]
     ca: Option<PathBuf>,
-    /// Do nothing if the certificate has more than a third of its lifetime left; for timers
+    /// Do nothing if the certificate has more than a third of its lifetime left; useful when a
+    /// timer runs the command
     #[arg(long)]
     when_due: bool,
     /// Output format

@@ -21,7 +21,7 @@ const REQUESTS_MAX: usize = 1000;
 pub struct Args {
     /// The file to write
     file: PathBuf,
-    /// Timeout for the answers of other gateways
+    /// How long to wait for other gateways to reply
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = humantime::parse_duration)]
     timeout: Duration,
     #[command(flatten)]

@@ -35,15 +35,15 @@ use crate::{
 /// The arguments of `antiphon audit`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Only this request; the beginning of its ID is enough
+    /// Only this request; the first characters of its ID are enough
     request: Option<String>,
-    /// Only requests of this caller, such as alice, ann.lee or choria=alice.mcollective
+    /// Only requests from this caller, such as alice, ann.lee or choria=alice.mcollective
     #[arg(long, value_name = "NAME")]
     caller: Option<String>,
     /// Only requests to this agent
     #[arg(long, value_name = "AGENT")]
     agent: Option<String>,
-    /// Only requests that name this node, and broadcasts, which may have reached it
+    /// Only requests addressed to this node, and broadcasts, because they may have reached it
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     node: Option<String>,
     /// Only the logs of this region
@@ -55,10 +55,10 @@ pub struct Args {
     /// Only events before this time
     #[arg(long, value_name = "TIME")]
     until: Option<Moment>,
-    /// Number of latest events to show
+    /// The number of most recent events to show
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
     limit: u32,
-    /// Timeout for each answer of a gateway
+    /// How long to wait for each reply from a gateway
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = humantime::parse_duration)]
     timeout: Duration,
     /// Output format

@@ -45,37 +45,38 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The arguments of `antiphon check`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Expected number of regions
+    /// The number of regions that the fabric should have
     #[arg(long, value_name = "N")]
     expect_regions: Option<u64>,
-    /// Expected number of gateways
+    /// The number of gateways that the fabric should have
     #[arg(long, value_name = "N")]
     expect_gateways: Option<u64>,
-    /// Exit with code 1 if there is a warning
+    /// Exit with 1 if there is a warning
     #[arg(long)]
     strict: bool,
-    /// Repeat the checks until all is good, for at most this time
+    /// Repeat the checks until they all pass, for at most this long
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     wait: Option<Duration>,
     /// Output format
     #[arg(short, long, value_enum, default_value_t)]
     output: Output,
-    /// Check a configuration before the first start of its gateway
+    /// Check a configuration before you start its gateway for the first time
     #[arg(long, requires = "config", conflicts_with_all = ["expect_regions", "expect_gateways"])]
     pre: bool,
     /// With --pre: the gateway's configuration
     #[arg(long, value_name = "FILE", requires = "pre")]
     config: Option<PathBuf>,
-    /// Client configuration for the pings [default: Choria's usual files]
+    /// The client configuration for the pings [default: Choria's usual files]
     #[arg(long, value_name = "FILE", conflicts_with_all = ["pre", "archive"])]
     client: Option<PathBuf>,
-    /// Send no discovery pings
+    /// Do not send discovery pings
     #[arg(long)]
     no_ping: bool,
-    /// Also query monitoring ports in other regions, at addresses that their gateways choose
+    /// Also query the monitoring endpoints of other regions, at addresses that their gateways
+    /// choose
     #[arg(long, conflicts_with_all = ["pre", "archive"])]
     all_monitors: bool,
-    /// Explain a check, such as LINK-001, and what to do; needs no gateway
+    /// Explain a check, such as LINK-001, and what to do if it fails; works without a gateway
     #[arg(long, value_name = "CODE")]
     explain: Option<String>,
     /// Check a file from `antiphon archive` instead of a running fabric
@@ -88,16 +89,16 @@ pub struct Args {
 /// The output format of the results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 enum Output {
-    /// A table of all checks; at a terminal and in a large fabric, only the faults
+    /// A table of all checks; at a terminal or for a large fabric, only the faults
     #[default]
     Table,
-    /// A table of all checks and findings, of any width
+    /// A table of all checks and findings, however wide it gets
     Wide,
     /// One line for each problem
     Short,
-    /// JSON for programs
+    /// JSON, for scripts
     Json,
-    /// The same document as YAML
+    /// The same data as JSON, in YAML
     Yaml,
     /// JUnit XML for CI systems
     Junit,

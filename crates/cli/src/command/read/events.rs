@@ -33,10 +33,10 @@ pub struct Args {
     /// Show the events of the last hour, and exit
     #[arg(long)]
     no_follow: bool,
-    /// Timeout for the answers of gateways
+    /// How long to wait for gateways to reply
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = humantime::parse_duration)]
     timeout: Duration,
-    /// Output format; JSON and YAML have one document for each gateway with new events
+    /// Output format; JSON and YAML print one document for each gateway that has new events
     #[arg(short, long, value_enum, default_value_t)]
     output: ReportFormat,
     #[command(flatten)]

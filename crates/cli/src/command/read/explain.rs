@@ -33,41 +33,41 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// The arguments of `antiphon explain`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// The subject of a request, of an answer (choria.federation.REGION.collective), or of a client
-    /// of Choria Federation (choria.federation.NAME.federation)
+    /// The NATS subject of a request, of a reply (choria.federation.REGION.collective), or of a
+    /// request from a Choria Federation client (choria.federation.NAME.federation)
     #[arg(required_unless_present = "collective")]
     subject: Option<String>,
-    /// The collective, instead of a subject; with a subject of Choria Federation, --collective,
-    /// --agent and --identity describe the request in the message
+    /// The collective, instead of a subject. With a Choria Federation subject, --collective,
+    /// --agent and --identity describe the request inside the message
     #[arg(long, value_name = "NAME")]
     collective: Option<String>,
     /// The agent
     #[arg(long, value_name = "NAME")]
     agent: Option<String>,
-    /// One node, for a directed request
+    /// The node to which the request is addressed
     #[arg(long, value_name = "NAME", requires = "collective")]
     identity: Option<String>,
-    /// The region in which the message is published [default: the gateway's]
+    /// The region in which the message is published [default: the gateway's region]
     #[arg(long, value_name = "REGION")]
     from: Option<RegionId>,
     /// The action [default: none, as in a discovery ping]
     #[arg(long, value_name = "NAME")]
     action: Option<String>,
-    /// The caller: choria=alice.mcollective, or alice.mcollective for short
+    /// The caller, such as choria=alice.mcollective or just alice.mcollective
     #[arg(long, value_name = "NAME", value_parser = caller_id::complete)]
     caller: Option<String>,
-    /// A file with the published message, to examine its content too
+    /// A file that contains the published message, so that its content is examined too
     #[arg(long, value_name = "FILE")]
     message: Option<PathBuf>,
-    /// Assume a change: down:eu-us (all links between two regions or gateways), down:ap-1 (all
-    /// links of one) or policy:FILE (another policy in this region); separated by commas, may be
-    /// repeated
+    /// Assume a change: down:eu-us (all links between two regions or gateways are down), down:ap-1
+    /// (all links of one are down) or policy:FILE (this region has another policy). Separate
+    /// several changes with commas, or repeat the option
     #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = supposition)]
     what_if: Vec<Wanted>,
     /// Output format
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
-    /// Ask a simulated gateway from this snapshot (antiphon sim run --snapshot)
+    /// Query a simulated gateway in this snapshot from `antiphon sim run --snapshot`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["admin", "lab"])]
     archive: Option<PathBuf>,
     #[command(flatten)]

@@ -24,20 +24,20 @@ use crate::{
 /// The arguments of `antiphon nodes`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Show only nodes that have left, and nodes that do not answer
+    /// Show only nodes that have disconnected or do not reply
     #[arg(long)]
     missing: bool,
-    /// Show nodes that are gone if they were connected within this time, at most 30d [default: 1d, or
-    /// as long as their region knows them]
+    /// Include offline nodes that were connected within this time, at most 30d [default: 1d, or as
+    /// long as their region remembers them]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     since: Option<Duration>,
-    /// With --missing: client configuration for the ping [default: Choria's usual files]
+    /// With --missing: the client configuration for the ping [default: Choria's usual files]
     #[arg(long, value_name = "FILE")]
     client: Option<PathBuf>,
-    /// With --missing: send no ping, and show only what the brokers have noticed
+    /// With --missing: do not send a ping, and show only what the brokers have noticed
     #[arg(long)]
     no_ping: bool,
-    /// Timeout for the answers of other gateways
+    /// How long to wait for other gateways to reply
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = humantime::parse_duration)]
     timeout: Duration,
     /// Output format

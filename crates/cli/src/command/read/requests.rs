@@ -24,24 +24,25 @@ const POLL: Duration = Duration::from_millis(500);
 /// The arguments of `antiphon requests`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Show only this request, with details; the beginning of its ID is enough
+    /// Show only this request, in detail; the first characters of its ID are enough
     request: Option<String>,
-    /// Number of latest requests to show
+    /// The number of most recent requests to show
     #[arg(long, value_name = "N", default_value_t = 20)]
     limit: usize,
-    /// Keep running, and show each change as a line or a JSON document
+    /// Keep running, and print each change as a line or a JSON document
     #[arg(long)]
     follow: bool,
-    /// With JSON or YAML: the records of each gateway. Tables always merge those of all
+    /// With JSON or YAML: print the records of every gateway. Tables always merge the records of
+    /// all gateways
     #[arg(short = 'A', long, conflicts_with = "follow")]
     all_gateways: bool,
-    /// Timeout for the answers of other gateways
+    /// How long to wait for other gateways to reply
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = humantime::parse_duration)]
     timeout: Duration,
     /// Output format
     #[arg(short, long, value_enum, default_value_t)]
     output: ReportFormat,
-    /// Read a file from `antiphon archive`, or the snapshot of a simulation
+    /// Read a file from `antiphon archive`, or a simulation's snapshot
     #[arg(long, value_name = "FILE", conflicts_with_all = ["admin", "lab", "follow"])]
     archive: Option<PathBuf>,
     #[command(flatten)]

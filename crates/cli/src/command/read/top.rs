@@ -35,10 +35,10 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// The arguments of `antiphon top`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Interval between updates [default: 2s; in a large fabric, 100ms for each gateway]
+    /// The interval between updates [default: 2s; in a large fabric, 100ms for each gateway]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     period: Option<Duration>,
-    /// Show only the connected gateway
+    /// Show only the gateway that this command connects to
     #[arg(long)]
     only: bool,
     #[command(flatten)]

@@ -31,7 +31,7 @@ pub enum Output {
     #[default]
     #[value(alias = "table")]
     Text,
-    /// A table with all regions, of any width
+    /// A table with all regions, however wide it gets
     Wide,
     /// Graphviz
     Dot,
@@ -39,9 +39,9 @@ pub enum Output {
     Mermaid,
     /// An SVG picture
     Svg,
-    /// JSON for programs
+    /// JSON, for scripts
     Json,
-    /// The same document as YAML
+    /// The same data as JSON, in YAML
     Yaml,
 }
 

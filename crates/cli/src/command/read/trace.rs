@@ -24,18 +24,19 @@ use crate::{
 /// The arguments of `antiphon trace`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// A region, or all regions that may have this node or get an event with this subject
+    /// A region, a node, or the subject of an event. For a node or an event, all regions that may
+    /// have the node or receive the event are traced
     to: String,
-    /// The collective of that node
+    /// The node's collective
     #[arg(long, value_name = "NAME", default_value = "mcollective")]
     collective: String,
-    /// Timeout for the answers of gateways
+    /// How long to wait for gateways to reply
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = humantime::parse_duration)]
     timeout: Duration,
-    /// Also ping the node, as a client in this region
+    /// Also ping the node, as a client in this region would
     #[arg(long)]
     deliver: bool,
-    /// With --deliver: client configuration for the ping [default: Choria's usual files]
+    /// With --deliver: the client configuration for the ping [default: Choria's usual files]
     #[arg(long, value_name = "FILE", requires = "deliver")]
     client: Option<PathBuf>,
     /// Output format

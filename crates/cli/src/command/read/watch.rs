@@ -15,7 +15,7 @@ const PERIOD_MIN: Duration = Duration::from_millis(200);
 /// The arguments for repeated output.
 #[derive(Clone, Debug, clap::Args)]
 pub struct WatchArgs {
-    /// Repeat the output until interrupted [default period: 2s]
+    /// Repeat the output until you interrupt it [default period: 2s]
     #[arg(
         short, long, value_name = "PERIOD", num_args = 0..=1, require_equals = true,
         default_missing_value = PERIOD_DEFAULT, value_parser = humantime::parse_duration

@@ -36,10 +36,10 @@ pub struct Args {
 /// The options for giving a change to the fabric.
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct SubmitArgs {
-    /// The longest time to wait for other gateways
+    /// How long to wait for other gateways
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = humantime::parse_duration)]
     wait: Duration,
-    /// Apply a change even if it locks out a running gateway, or a site that is away
+    /// Apply the change even if it locks out a running gateway, or a site that is offline
     #[arg(long)]
     force: bool,
 }

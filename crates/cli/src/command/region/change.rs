@@ -35,7 +35,7 @@ use crate::{
 pub(super) struct ChangeArgs {
     #[command(flatten)]
     keys: KeyArgs,
-    /// Only write the change to this new file, for further signatures
+    /// Only write the change to this new file, so that other operators can sign it
     #[arg(long, value_name = "FILE")]
     save: Option<PathBuf>,
     #[command(flatten)]
@@ -64,10 +64,10 @@ pub struct UpdateArgs {
     region: RegionId,
     #[command(flatten)]
     facts: Facts,
-    /// Take this gateway off the list; may be repeated
+    /// Remove this gateway from the list; may be repeated
     #[arg(long, value_name = "NAME")]
     remove_gateway: Vec<GatewayId>,
-    /// Take this DNS name or pattern off the list; may be repeated
+    /// Remove this DNS name or pattern from the list; may be repeated
     #[arg(long, value_name = "DNS")]
     remove_name: Vec<String>,
     #[command(flatten)]
@@ -79,7 +79,7 @@ pub struct UpdateArgs {
 pub struct RemoveArgs {
     /// The region
     region: RegionId,
-    /// Remove a region that gateways trust although it is not in the list
+    /// Remove a region that is not in the list, but that the gateways trust
     #[arg(long)]
     unlisted: bool,
     #[command(flatten)]

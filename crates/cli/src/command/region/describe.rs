@@ -36,13 +36,14 @@ pub struct RequestArgs {
 /// The options that describe a region, or the changed part of it.
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Facts {
-    /// The CAs of the region's gateways (PEM). Unless the list has others, also those of its callers
+    /// The CAs of the region's gateways (PEM). They also apply to its callers, unless the list has
+    /// separate CAs for them
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
     /// The CAs of the region's callers (PEM)
     #[arg(long, value_name = "FILE")]
     callers_ca: Option<PathBuf>,
-    /// Other regions do not vouch for callers of this one
+    /// Do not let other regions vouch for this region's callers
     #[arg(long, conflicts_with = "callers_ca")]
     no_callers: bool,
     /// The certificate of a gateway (PEM), which supplies its name and host; may be repeated
@@ -51,10 +52,10 @@ pub(super) struct Facts {
     /// The name and address of a gateway, if no certificate supplies them; may be repeated
     #[arg(long = "gateway", value_name = "NAME=HOST[:PORT]")]
     gateways: Vec<Named>,
-    /// Other regions cannot dial these gateways
+    /// Declare that other regions cannot open connections to these gateways
     #[arg(long)]
     behind_firewall: bool,
-    /// Accept certificates with this DNS name as gateways too; * matches any characters
+    /// Also accept certificates with this DNS name as gateways; * matches any characters
     #[arg(long, value_name = "DNS")]
     name: Vec<String>,
 }

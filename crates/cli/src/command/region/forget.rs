@@ -35,12 +35,13 @@ const COPY_POLL: Duration = Duration::from_millis(250);
 pub struct Args {
     /// The region
     region: RegionId,
-    /// Forget only this absent node, until it connects again; can be repeated. Ask a gateway of that
-    /// region
+    /// Forget only this offline node, until it connects again; may be repeated. Send the command to
+    /// a gateway in the node's region
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     node: Vec<String>,
-    /// Forget all its absent nodes in that way, even those that have only crashed
+    /// Forget all of the region's offline nodes until they connect again, even those that have only
+    /// crashed
     #[arg(long, conflicts_with = "node")]
     nodes: bool,
     #[command(flatten)]

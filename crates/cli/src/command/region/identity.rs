@@ -19,7 +19,7 @@ use crate::{
 /// The arguments of `antiphon region identity`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// The folder for the files of the CAs, whose names begin with listed-
+    /// The directory for the CA files, whose names begin with listed-
     #[arg(long, value_name = "DIR")]
     folder: PathBuf,
     #[command(flatten)]

@@ -24,7 +24,8 @@ pub struct Args {
     /// Files from `antiphon region request`, one for each region
     #[arg(value_name = "REQUEST", required_unless_present = "config")]
     requests: Vec<PathBuf>,
-    /// List the regions that this gateway's configuration trusts; run this on the gateway
+    /// Build the list from the regions that this gateway configuration trusts; run the command on
+    /// the gateway
     #[arg(long, value_name = "FILE", conflicts_with = "requests")]
     config: Option<PathBuf>,
     /// The number of operators who must sign each change

@@ -28,7 +28,7 @@ use crate::{
 /// The arguments of `antiphon region key`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// The file for the secret key. Keep it off the gateways
+    /// The file to write the secret key to. Do not store it on a gateway
     file: PathBuf,
     /// Print the public key of an existing file
     #[arg(long)]
@@ -41,10 +41,10 @@ pub(super) struct KeyArgs {
     /// Your secret key, from `antiphon region key`; may be repeated
     #[arg(long, value_name = "FILE", env = "ANTIPHON_OPERATOR_KEY", hide_env_values = true)]
     key: Vec<PathBuf>,
-    /// The public key of a further operator who may sign; may be repeated
+    /// The public key of another operator who may sign; may be repeated
     #[arg(long, value_name = "KEY")]
     signer: Vec<OperatorKey>,
-    /// Ask nothing, as without a terminal
+    /// Do not ask any questions, as when there is no terminal
     #[arg(short, long)]
     yes: bool,
 }

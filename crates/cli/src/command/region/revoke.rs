@@ -49,20 +49,20 @@ pub struct Args {
     /// Revoke this gateway's name and host, with every certificate for them; may be repeated
     #[arg(long = "gateway", value_name = "NAME", group = "what")]
     gateways: Vec<GatewayId>,
-    /// Revoke the keys of the certificates of gateways or callers in this file (PEM); may be repeated
+    /// Revoke the keys of the gateway or caller certificates in this file (PEM); may be repeated
     #[arg(long, value_name = "FILE", group = "what")]
     certificate: Vec<PathBuf>,
-    /// Revoke the certificates in this revocation list of the region's CA; for Puppet, the file that
-    /// `puppet config print cacrl` names on the CA's machine
+    /// Revoke the certificates in this CRL from the region's CA. With Puppet, `puppet config print
+    /// cacrl` on the CA's machine shows its path
     #[arg(long, value_name = "FILE", group = "what")]
     crl: Option<PathBuf>,
-    /// Also revoke the certificates for all other regions that trust their CA
+    /// Also revoke the certificates in all other regions that trust the same CA
     #[arg(long)]
     all_regions: bool,
-    /// The reason, which the list keeps and all regions can read
+    /// The reason, which is stored in the list, where all regions can read it
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
-    /// Accept a region, a gateway or a certificate's CA that is not in the list
+    /// Continue even if the region, the gateway or the certificate's CA is not in the list
     #[arg(long)]
     unlisted: bool,
     #[command(flatten)]
@@ -74,7 +74,7 @@ pub struct Args {
 pub struct ReinstateArgs {
     /// The region
     region: RegionId,
-    /// The ids of revocations, as `antiphon region list REGION` shows them
+    /// The IDs of the revocations, as shown by `antiphon region list REGION`
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
     #[command(flatten)]

@@ -23,7 +23,7 @@ use crate::{
 pub struct Args {
     /// A saved change or a list. Your signatures are added to this file
     file: PathBuf,
-    /// Also sign what has enough signatures, so that another key can be withdrawn
+    /// Also sign entries that already have enough signatures, so that another key can be withdrawn
     #[arg(long)]
     all: bool,
     /// Sign only the entries of this region; may be repeated

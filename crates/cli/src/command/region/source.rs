@@ -31,7 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The options that select a list.
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct SourceArgs {
-    /// Work on this file from `antiphon region export`, without a gateway
+    /// Use this file from `antiphon region export` instead of connecting to a gateway
     #[arg(long, value_name = "FILE", conflicts_with_all = ["admin", "lab"])]
     pub(super) list: Option<PathBuf>,
     #[command(flatten)]

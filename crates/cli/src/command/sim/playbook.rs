@@ -28,25 +28,25 @@ const FOR_EVER: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 pub struct Args {
     #[command(flatten)]
     playbook: SimulatePlaybookArgs,
-    /// The fabric: a scenario, such as `antiphon sim export` prints [default: the regions of
-    /// --nodes]
+    /// A scenario file that describes the fabric, for example from `antiphon sim export` [default:
+    /// the regions in --nodes]
     #[arg(long, value_name = "FILE", required_unless_present = "nodes")]
     topology: Option<PathBuf>,
-    /// Number of nodes in regions: eu=200,us=50 [default: from the topology, or 3]
+    /// The number of nodes in each region, such as eu=200,us=50 [default: from the topology, or 3]
     #[arg(long, value_name = "REGION=N", value_delimiter = ',')]
     nodes: Vec<OfRegion<usize>>,
-    /// Response time of nodes: 20s, or us=2m for one region [default: 100ms]
+    /// How long nodes take to reply, such as 20s, or us=2m for one region [default: 100ms]
     #[arg(long, value_name = "[REGION=]TIME", value_delimiter = ',', value_parser = slow)]
     slow: Vec<(Option<String>, Duration)>,
-    /// Regions and links that are down: down:us@2m+5m, or down:eu-us
+    /// Take regions or links down, such as down:us@2m+5m or down:eu-us
     ///
-    /// @TIME is the start (20s by default), +TIME the duration.
+    /// @TIME sets when the fault starts (20s by default), and +TIME how long it lasts.
     #[arg(long, value_name = "STEPS")]
     what_if: Vec<String>,
-    /// The region from which the playbook is run [default: the first]
+    /// The region from which the playbook is run [default: the first region]
     #[arg(long, value_name = "REGION")]
     from: Option<String>,
-    /// One run for each seed: 7, or 1..100 with both ends included
+    /// Run once for each of these seeds, such as 7, or 1..100 with both ends included
     #[arg(long, value_name = "FROM..TO", default_value = "1")]
     seeds: Numbers,
 }

@@ -22,7 +22,7 @@ use crate::{
 /// The arguments of `antiphon replay`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// The recording; `[record]` in gateway.toml makes a gateway write one
+    /// The recording, which a gateway writes if gateway.toml has a `[record]` section
     file: PathBuf,
     /// Show only events and actions of this request
     #[arg(long, value_name = "ID")]
@@ -30,7 +30,7 @@ pub struct Args {
     /// Show only messages that were dropped for this reason
     #[arg(long, value_name = "REASON", value_parser = reason)]
     reason: Option<DropReason>,
-    /// Show pings, ticks and acknowledgements too
+    /// Also show pings, ticks and acknowledgements
     #[arg(long)]
     all: bool,
     /// Output format

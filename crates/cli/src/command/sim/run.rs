@@ -28,17 +28,17 @@ use crate::{
 /// The arguments of `antiphon sim run`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Scenario files, or folders of them
+    /// Scenario files, or directories that contain them
     #[arg(required = true, value_name = "FILE|FOLDER")]
     paths: Vec<PathBuf>,
-    /// Run this seed instead of those in the files
+    /// Use this seed instead of the ones in the files
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Additional faults: down:eu-us,drain:ap-1@40s+10s
+    /// Add faults, such as down:eu-us,drain:ap-1@40s+10s
     ///
-    /// VERB:NAME, separated by commas. A name is a region, a gateway, or two of them (a link).
-    /// Verbs: down, silent (down without notice), flap, drain, pause, broker. @TIME is the start
-    /// (20s by default), +TIME the duration.
+    /// Write each fault as VERB:NAME, and separate them with commas. NAME is a region, a gateway,
+    /// or two of them for a link. VERB is down, silent (down without notice), flap, drain, pause or
+    /// broker. @TIME sets when the fault starts (20s by default), and +TIME how long it lasts.
     #[arg(long, value_name = "STEPS")]
     what_if: Vec<String>,
     /// Output format
@@ -47,7 +47,8 @@ pub struct Args {
     /// Also write an HTML page with topology, timeline and percentiles
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Save the gateways' reports at the end to a file, for --archive of other commands
+    /// At the end, save the gateways' reports to this file, which other commands can read with
+    /// --archive
     ///
     /// This needs a single scenario, and uses --seed or the first of its seeds.
     #[arg(long, value_name = "FILE")]

@@ -36,10 +36,10 @@ pub struct Args {
     /// The range of seeds, with both ends included
     #[arg(long, value_name = "FROM..TO", default_value = "1..1000")]
     seeds: Numbers,
-    /// Number of gateways in each fabric, or a range [default: 3..8]
+    /// The number of gateways in each fabric, or a range [default: 3..8]
     #[arg(long, value_name = "N")]
     gateways: Option<Numbers>,
-    /// Reduce failures to small scenarios, and write them to this folder
+    /// Reduce failures to small scenarios, and write them to this directory
     #[arg(long, value_name = "DIR")]
     minimise: Option<PathBuf>,
     /// Output format

@@ -12,7 +12,7 @@ pub(super) struct TlsArgs {
     #[arg(long, env = "ANTIPHON_ADMIN_CERTIFICATE", hide_env_values = true, value_name = "FILE")]
     #[arg(requires_all = ["admin_key", "admin_ca"])]
     admin_certificate: Option<PathBuf>,
-    /// The key of the client certificate
+    /// The private key of the client certificate
     #[arg(
         long,
         env = "ANTIPHON_ADMIN_KEY",
@@ -21,7 +21,7 @@ pub(super) struct TlsArgs {
         requires = "admin_certificate"
     )]
     admin_key: Option<PathBuf>,
-    /// The CA of the gateway's certificate
+    /// The CA that issued the gateway's certificate
     #[arg(
         long,
         env = "ANTIPHON_ADMIN_CA",

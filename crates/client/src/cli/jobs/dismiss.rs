@@ -37,7 +37,7 @@ pub struct DismissArgs {
     /// All nodes that were sent the request and have not replied
     #[arg(long, group = "what")]
     pub silent: bool,
-    /// All nodes whose task has no known result
+    /// All nodes whose task result is not known
     #[arg(long, group = "what")]
     pub running: bool,
     /// All nodes that have not been sent the request yet

@@ -18,12 +18,12 @@ use crate::playbook::{
 /// Options of `antiphon playbook resume`.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ResumeArgs {
-    /// The name of the run, or the beginning of the name [default: the latest run]
+    /// The run's name, or its first characters [default: the latest run]
     pub run: Option<String>,
-    /// The secret inputs of the run, as name=value
+    /// The run's secret inputs, as name=value
     #[arg(value_name = "NAME=VALUE")]
     pub inputs: Vec<String>,
-    /// The decision about nodes that may have executed a step before the crash
+    /// What to do with nodes that may have run a step before the crash
     #[arg(long, value_enum, value_name = "WHAT")]
     pub after_crash: Option<AfterCrashArg>,
     /// Continue after each wave without asking
@@ -54,7 +54,7 @@ pub struct UndoArgs {
 /// Options of `antiphon playbook stop`.
 #[derive(Clone, Debug, Default, Args)]
 pub struct StopArgs {
-    /// The name of the run, or the beginning of the name [default: the latest run]
+    /// The run's name, or its first characters [default: the latest run]
     pub run: Option<String>,
 }
 

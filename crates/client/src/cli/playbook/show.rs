@@ -33,7 +33,7 @@ pub struct ListRunsArgs {
 /// Options of `antiphon playbook show`.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ShowRunArgs {
-    /// The name of the run, or the beginning of the name [default: the latest run]
+    /// The run's name, or its first characters [default: the latest run]
     pub run: Option<String>,
     /// Write the report as an HTML page to this file
     #[arg(long, value_name = "FILE")]

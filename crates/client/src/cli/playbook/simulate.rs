@@ -36,20 +36,22 @@ pub struct SimulatePlaybookArgs {
     /// The playbook and its inputs, which may be incomplete.
     #[command(flatten)]
     pub file: FileArgs,
-    /// Configuration file, which names the folders with DDLs [default: Choria's usual places]
+    /// The client configuration, which specifies the DDL directories [default: Choria's usual
+    /// files]
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// The share of nodes that fail: 3% of all, or eu=10% of one region
+    /// The percentage of nodes that fail, such as 3%, or eu=10% for one region
     #[arg(long, value_name = "[REGION=]SHARE", value_delimiter = ',')]
     pub fail: Vec<Share>,
     /// The step at which they fail [default: a random step for each node]
     #[arg(long, value_name = "STEP", requires = "fail")]
     pub fail_at: Option<String>,
-    /// The number of groups in a region, if a rollout divides regions by a fact such as rack: 10, or
-    /// eu=4 for one region [default: 4]
+    /// If a rollout divides regions by a fact such as rack, the number of groups in each region:
+    /// 10, or eu=4 for one region [default: 4]
     #[arg(long, value_name = "[REGION=]N", value_delimiter = ',')]
     pub groups: Vec<Groups>,
-    /// The times at which the process that runs the playbook crashes: 90s,5m. It is resumed at once
+    /// Crash the process that runs the playbook at these times, such as 90s,5m. The run is resumed
+    /// immediately
     #[arg(long, value_name = "TIME", value_delimiter = ',', value_parser = humantime::parse_duration)]
     pub crash_at: Vec<Duration>,
     /// Write the report of the first run as an HTML page to this file

@@ -35,7 +35,7 @@ use crate::tasks::{self, AGENT, Inputs, Noop, Outcome, Run, Task, TaskId, TaskNa
 /// Options of `antiphon tasks run`.
 #[derive(Clone, Debug, Args)]
 pub struct RunArgs {
-    /// The task: module::task, or module for its task init
+    /// The task: module::task, or just module for its init task
     pub task: TaskName,
     /// The inputs: name=value, a JSON object, or @file with an object in JSON or YAML; later values
     /// override earlier ones
@@ -47,14 +47,14 @@ pub struct RunArgs {
     /// Run the task in noop mode, in which it changes nothing
     #[arg(long)]
     pub noop: bool,
-    /// The user that runs the task [default: the user of the node's service]
+    /// The user to run the task as [default: the user that the node's service runs as]
     #[arg(long, value_name = "USER")]
     pub run_as: Option<String>,
-    /// Start the task, and do not wait until it has ended
+    /// Start the task, and do not wait for it to finish
     #[arg(long, visible_alias = "no-wait", conflicts_with_all = ["batch", "timeout"])]
     pub background: bool,
-    /// The time to wait for the task, in seconds; after that, it continues to run [default: until
-    /// it has ended]
+    /// How long to wait for the task, in seconds; it keeps running after that [default: until it
+    /// finishes]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub timeout: Option<Duration>,
     /// The configuration options.

@@ -21,7 +21,7 @@ const ANY: &str = "Any";
 /// Options of `antiphon tasks show`.
 #[derive(Clone, Debug, Args)]
 pub struct ShowArgs {
-    /// The task: module::task, or module for its task init
+    /// The task: module::task, or just module for its init task
     pub task: TaskName,
     /// The configuration options.
     #[command(flatten)]

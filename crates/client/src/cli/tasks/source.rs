@@ -17,10 +17,10 @@ const DEFAULT_SERVER: &str = "https://puppet:8140";
 /// The options that choose the source of tasks.
 #[derive(Clone, Debug, Default, Args)]
 pub struct TaskSourceArgs {
-    /// The Puppet Server that has the tasks [default: as configured]
+    /// The Puppet Server to get the tasks from [default: as configured]
     #[arg(long, value_name = "URL", conflicts_with = "modules")]
     pub server: Option<String>,
-    /// Read the tasks from these folders of modules, instead of a Puppet Server
+    /// Read the tasks from these module directories instead of a Puppet Server
     #[arg(long, value_name = "DIR[:DIR]", value_delimiter = ':')]
     pub modules: Vec<PathBuf>,
     /// The Puppet environment of the tasks

@@ -20,9 +20,9 @@ use crate::tasks::{self, AGENT, Event, State, TaskId};
 /// Options of `antiphon tasks status`.
 #[derive(Clone, Debug, Args)]
 pub struct StatusArgs {
-    /// The task id that `antiphon tasks run` printed
+    /// The task ID that `antiphon tasks run` printed
     pub id: TaskId,
-    /// Wait until the task has ended
+    /// Wait for the task to finish
     #[arg(long)]
     pub wait: bool,
     /// The configuration options.
