@@ -227,13 +227,13 @@ async fn playbook_is_finished_only_where_that_is_the_same_job() {
     let steps = format!("{INSTALL}, {{name: hook, command: [/bin/sh, hook], after_crash: again}}");
     let line = fleet.playbook("install", "{}", "eu", &steps);
     set_hook("kill -9 $PPID");
-    assert_eq!(fleet.user.run(&line).await.code, None);
+    fleet.user.run_until_killed(&line).await;
     set_hook("");
     let line = as_advised(&line, &fleet.expect("playbook resume", 0).await);
 
     fleet.start_the_two().await;
     set_hook("kill -9 $PPID");
-    assert_eq!(fleet.user.run(&line).await.code, None);
+    fleet.user.run_until_killed(&line).await;
     assert!(fleet.expect(&line, 2).await.err.contains("no node is left"), "resume will ask them");
     set_hook("exit 1");
     fleet.expect("playbook resume", 2).await;

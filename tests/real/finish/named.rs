@@ -110,7 +110,7 @@ async fn failed_playbook_is_retried_only_where_it_has_not_succeeded() {
     assert!(fleet.expect(&line, 2).await.err.contains("; left: 1 passed in part, 4 missed"));
     fleet.expect("jobs retry install", 0).await;
     set_hook("kill -9 $PPID");
-    assert_eq!(fleet.user.run(&line).await.code, None);
+    fleet.user.run_until_killed(&line).await;
     assert!(fleet.expect(&line, 2).await.err.contains("antiphon playbook resume install-"));
     assert!(fleet.expect("jobs retry install --silent", 64).await.err.contains("interrupted run"));
     set_hook("");

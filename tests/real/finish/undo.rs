@@ -27,7 +27,7 @@ async fn job_reminds_of_a_failed_undo_until_it_is_done() {
     let home = fleet.user.home().to_owned();
     fs::write(home.join("ssl.yaml"), PLAYBOOK).unwrap();
     fs::write(home.join("hook"), "kill -9 $PPID").unwrap();
-    assert_eq!(fleet.user.run(LINE).await.code, None);
+    fleet.user.run_until_killed(LINE).await;
     fs::write(home.join("hook"), "").unwrap();
     fleet.nodes.get_mut(VICTIM).unwrap().kill();
 

@@ -2,7 +2,10 @@
 
 use std::{
     fs::{self, Permissions},
-    os::unix::fs::{PermissionsExt as _, chown},
+    os::unix::{
+        fs::{PermissionsExt as _, chown},
+        process::ExitStatusExt as _,
+    },
     path::{Path, PathBuf},
     process::Stdio,
 };
@@ -128,6 +131,14 @@ impl User {
         assert_no_crash(&output);
         let text = |bytes| String::from_utf8(bytes).unwrap();
         Ended { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
+    }
+
+    /// Runs a command that a script of the test ends with SIGKILL.
+    pub(crate) async fn run_until_killed(&self, line: &str) {
+        let output =
+            timeout(PATIENCE, self.command(&[], line).output()).await.expect(line).unwrap();
+        let kill = rustix::process::Signal::KILL.as_raw();
+        assert_eq!(output.status.signal(), Some(kill), "{output:?}");
     }
 
     /// Repeats a command until it finds a node of `us`, without any warning or note.
