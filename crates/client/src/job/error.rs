@@ -113,7 +113,7 @@ impl JobError {
 fn advice_on_holder(path: &Path) -> String {
     match Locks::read().holder(path) {
         Some(process) => format!(
-            " (process {process}); try again when it has ended, and if it waits for a task that hangs, stop it and add --timeout"
+            " (process {process}); try again when it has ended; if it is antiphon tasks run, waiting for a task that hangs, stop it and use --timeout"
         ),
         None => "; try again when it has ended".to_owned(),
     }
