@@ -402,6 +402,10 @@ impl Expected {
         let before = self.absence;
         if before.is_none() {
             (self.until, self.began) = (now.mono + LOST_FOR, Some(now));
+        } else if has_adverts && self.until <= now.mono {
+            // A site that was only known from its hub's report has no time yet. If it returns and no
+            // route leads there, the hub stops reporting it, and it would be forgotten with its adverts.
+            self.until = now.mono + LOST_FOR;
         }
         let new = new_absence(cause, now);
         let began = self.began.map(|began| Duration::from_secs(now.date_of(began).as_secs()));

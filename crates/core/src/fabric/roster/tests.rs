@@ -85,6 +85,20 @@ fn site_that_only_its_hub_reported_is_expected_while_that_hub_is_lost() {
 }
 
 #[test]
+fn reported_site_that_returns_without_a_route_outlasts_its_adverts() {
+    for (seconds, is_expected) in [(LOST_FOR.as_secs() - 1, true), (LOST_FOR.as_secs(), false)] {
+        let (mut roster, _, site) = with_reported_site();
+
+        for (has_adverts, now) in [(true, at(0)), (false, at(seconds))] {
+            let unreached = [(site.clone(), Unreached { has_adverts, ..lost() })].into();
+            roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), now);
+        }
+
+        assert_eq!(roster.get(&site).is_some(), is_expected, "after {seconds} s");
+    }
+}
+
+#[test]
 fn site_of_a_lost_hub_is_expected_after_a_restart() {
     let (before, hub, site) = with_reported_site();
     let mut roster = Roster::new(2);
