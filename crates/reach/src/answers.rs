@@ -48,6 +48,8 @@ pub(crate) struct Region<'a> {
     pub(crate) tallies: Vec<(Source, Tally)>,
     /// The client's wall clock when the report arrived.
     pub(crate) unix: u64,
+    /// True if its nodes hear the client directly, and only gateways that observe have reported on it.
+    pub(crate) is_observed: bool,
 }
 
 impl Region<'_> {
@@ -83,6 +85,8 @@ impl Answers {
         if self.latest.len() >= GATEWAYS_MAX && !self.latest.contains_key(&gateway) {
             return;
         }
+        let ReachAnswer { regions, observed_regions, .. } = &mut received.answer;
+        regions.extend(observed_regions.clone());
         if let Some(earlier) = self.latest.get(&gateway) {
             // A node that has connected since the request was published has still missed it.
             for (name, report) in &mut received.answer.regions {
@@ -209,9 +213,16 @@ impl Answers {
                         count: report.count.as_ref().map(|_| Count::Elsewhere),
                         ..report.clone()
                     };
-                    Region { name, report, tallies: Vec::new(), unix: received.unix }
+                    Region {
+                        name,
+                        report,
+                        tallies: Vec::new(),
+                        unix: received.unix,
+                        is_observed: true,
+                    }
                 };
                 let region = regions.entry(name).or_insert_with(first);
+                region.is_observed &= received.answer.observed_regions.contains_key(name);
                 // A gateway that has stopped answering would give no names. Its siblings have the list of
                 // the client's region too, but only the carrier has the tallies of the others.
                 if self.is_current(received) || !report.is_local {

@@ -43,6 +43,8 @@ struct Row {
     /// The reason why no gateway sends the request there, if none does.
     unasked: Option<Unasked>,
     is_local: bool,
+    /// True if it is local, and its gateways only observe the collective.
+    is_observed: bool,
     access: Access,
     /// All doubts. The first of each stage decides.
     doubts: BTreeMap<Stage, Vec<Doubt>>,
@@ -71,6 +73,9 @@ enum Role {
     NotNeeded,
     /// It gets the request, but has no nodes, and so is never missing.
     Empty,
+    /// It hears the client while its gateways only observe, and the search is not strict. Observing must
+    /// not make such a command fail, so the region is never missing, but its list shows the missed nodes.
+    Informative,
     /// It must get the request, and is reached unless there is a doubt.
     Addressed,
 }
@@ -233,11 +238,17 @@ impl Row {
         let mut row = Self {
             role: Role::NotNeeded,
             is_local: report.is_local,
+            is_observed: evidence.region.is_observed,
             access: Access::of(report),
             federation: report.federation.clone(),
             ..Self::default()
         };
         if !delivery::is_needed(evidence) {
+            return row;
+        }
+        if row.is_observed && !evidence.observed.is_strict {
+            row.role = Role::Informative;
+            row.statement = Some(Statement { failed_sibling: None, ..nodes::statement(evidence) });
             return row;
         }
         let doubts = evidence.doubts();

@@ -117,6 +117,10 @@ pub struct ReachAnswer {
     pub siblings: Vec<Sibling>,
     /// The regions that should get the request, by name.
     pub regions: BTreeMap<String, RegionReport>,
+    /// The regions whose nodes hear a search without a gateway, if this one only observes the collective.
+    /// They are not among the `regions`, because clients up to 0.7.0 would then make cron send mail.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub observed_regions: BTreeMap<String, RegionReport>,
     /// The other regions that the gateway knows.
     pub other_regions: Vec<String>,
     /// The regions among these from which an export rule keeps the [`Intent`].

@@ -78,11 +78,19 @@ impl Reach {
             return reach;
         }
         let judgement = judgement_of(finding, purpose, answered, session.client).await;
-        // Gateways report no region if they only observe the collective, or do not export it.
+        // Gateways report no region if they do not export the collective. Those up to 0.7.0 also report
+        // none if they only observe it.
         let lacks_own_region = judgement.local_regions().is_empty()
             && answered.iter().any(|node| session.client.region(node).is_none());
         reach.shortfall.is_unchecked = judgement.open_regions().is_empty() || lacks_own_region;
         reach.shortfall.missed = Missed::of(&judgement);
+        // A gateway that only observes must not change the output of scripts, or make cron send mail.
+        for region in judgement.informative_regions() {
+            reach.shortfall.missed.unlisted_regions.remove(&region);
+            if !session.console.progress {
+                reach.shortfall.missed.nodes.remove(&region);
+            }
+        }
         reach.coverage = coverage::of(&judgement, &reach.shortfall);
         reach.reached = coverage::reached(&judgement);
         reach.unasked = judgement.unasked_regions();

@@ -9,6 +9,7 @@ mod identity;
 mod listed;
 mod missed;
 mod named;
+mod observing;
 mod regions;
 mod returning;
 mod slips;

@@ -72,6 +72,12 @@ impl Judgement {
         self.regions(|row| row.is_local)
     }
 
+    /// Returns the local regions whose gateways only observe, unless the search is strict. Their missed
+    /// nodes are only information for the user.
+    pub fn informative_regions(&self) -> BTreeSet<String> {
+        self.regions(|row| row.role == Role::Informative)
+    }
+
     /// Returns the regions from which an export rule of the client's region keeps the command.
     pub fn excluded_regions(&self) -> BTreeSet<String> {
         self.regions(|row| row.role == Role::Excluded)
@@ -117,7 +123,8 @@ impl Judgement {
             row.remedies.is_empty()
                 && (row.access == Access::Skipped || row.doubts.values().all(Vec::is_empty))
         };
-        self.rows.values().any(|row| row.is_local && row.statement.is_some())
+        // A gateway that observes may not know yet that a sibling has forwarded the request.
+        self.rows.values().any(|row| row.is_local && !row.is_observed && row.statement.is_some())
             && self.rows.values().all(is_clear)
             && self.other_gaps == Missing::default()
             && self.other_notes.is_empty()

@@ -126,3 +126,45 @@ fn observer_does_not_hide_that_the_other_gateways_are_dead() {
         world.watch().searches().iter().map(FinishedSearch::is_success).collect();
     assert_eq!(successes, [true, false]);
 }
+
+/// Returns the searches in `eu`, whose gateways only observe, after a step at second 20.
+fn while_observing(is_strict: bool, step: &str) -> World {
+    let text = format!(
+        "about = ''\nseeds = [1]\nrun_for = '60s'\n\
+         regions = {{ eu = {{ nodes = 2, observe = true }}, us = {{ nodes = 1 }} }}\n\
+         traffic = [{{ from = 'eu', search = 'all', strict = {is_strict}, every = '5s', start = '40s', until = '50s' }}]\n\
+         step = [{{ at = '20s', for = '35s', {step} }}]"
+    );
+    let plan = Scenario::parse("observing", &text).unwrap().plan("observing", &text).unwrap();
+    let world = world_at(&plan, 1, gateway, Duration::from_secs(54));
+    assert!(world.watch().searches().len() >= 2);
+    assert_eq!(world.watch().violations(), []);
+    world
+}
+
+#[test]
+fn observing_gateways_name_the_missed_nodes_of_their_own_region() {
+    for is_strict in [false, true] {
+        let world = while_observing(is_strict, "disconnect = ['n2.eu.example.net']");
+        for search in world.watch().searches() {
+            let missed = search.judgement.missed();
+            let names: Vec<_> = missed.values().flat_map(|nodes| nodes.named.keys()).collect();
+            assert_eq!(names, ["n2.eu.example.net"], "{search:?}");
+            assert!(search.is_success(), "{search:?}");
+        }
+    }
+}
+
+#[test]
+fn observing_gateways_do_not_miss_another_region() {
+    let world = while_observing(true, "power_off = ['us']");
+    assert!(world.watch().searches().iter().all(FinishedSearch::is_strict_success));
+}
+
+#[test]
+fn observing_gateways_do_not_vouch_for_the_nodes_of_a_joined_broker() {
+    let world = while_observing(true, "join = ['eu', 'us']");
+    for search in world.watch().searches() {
+        assert!(search.judgement.unlisted().contains("us"), "{search:?}");
+    }
+}

@@ -44,7 +44,8 @@ impl Lists {
             answer.excluded_regions.push((*region).to_owned());
         }
         for (node, absence) in &state.nodes {
-            let report = answer.regions.get_mut(region_of(node));
+            let observed = answer.observed_regions.get_mut(region_of(node));
+            let report = answer.regions.get_mut(region_of(node)).or(observed);
             let Some(report) = report.filter(|report| report.obstacle.is_none()) else { continue };
             let tally: &mut Tally = report.tallies.entry(region_of(node).to_owned()).or_default();
             tally.known = tally.known.with(SenderHash::of(node));

@@ -87,6 +87,12 @@ impl Answering<'_> {
             };
             answer.is_cut_off = expects_others && views.iter().all(|view| view.ours);
         }
+        if self.is_observed_search() {
+            let local = views.iter().filter(|view| view.ours || view.native);
+            let unreported = local.filter(|it| !answer.regions.contains_key(it.region.as_str()));
+            answer.observed_regions =
+                unreported.map(|view| (view.region.to_string(), self.report(view))).collect();
+        }
         for site in gateway.view().quiet_sites() {
             if let Some(report) = answer.regions.get_mut(site.as_str()) {
                 report.is_quiet = true;
@@ -114,6 +120,16 @@ impl Answering<'_> {
         let Self { gateway, question, .. } = *self;
         self.is_forwarded_here()
             || gateway.rules.leaves_to_sibling(&question.collective, gateway.view())
+    }
+
+    /// Returns true for a search in a collective that this gateway only observes. The search still gets
+    /// to the nodes on our broker, and we still keep their list.
+    fn is_observed_search(&self) -> bool {
+        let Self { gateway, question, .. } = *self;
+        question.scope.is_some()
+            && !self.is_federated()
+            && gateway.config.export.contains(&question.collective)
+            && !self.is_forwarded_here()
     }
 
     /// Returns why a region without a report is not asked, or `None` if it may get the request without

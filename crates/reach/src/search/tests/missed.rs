@@ -39,6 +39,8 @@ struct Region {
     report: RegionReport,
     siblings: Vec<Sibling>,
     lacks_list: bool,
+    /// True if the gateways only observe the collective.
+    is_observed: bool,
     /// The time from which the answers have tallies.
     tallies_from: Duration,
     refuses_names: bool,
@@ -171,13 +173,15 @@ impl Region {
             tallies: gateways.map(|gateway| (gateway.to_owned(), tally)).collect(),
             ..self.report.clone()
         };
-        let regions = [("us".to_owned(), report)].into();
+        let (observed_regions, regions) =
+            [("us".to_owned(), report)].into_iter().partition(|_| self.is_observed);
         ReachAnswer {
             sequence: question.sequence,
             is_ready: true,
             carried: 1,
             siblings: self.siblings.clone(),
             regions,
+            observed_regions,
             ..ReachAnswer::default()
         }
     }
@@ -360,5 +364,17 @@ fn sibling_that_has_just_died_is_a_doubt_if_a_server_is_silent_too() {
             vec![Sibling { gateway: "us-3".to_owned(), is_older: false, heard_ms: Some(2000) }];
 
         assert_eq!(region.ping_all().is_partial(), is_in_doubt);
+    }
+}
+
+#[test]
+fn observed_region_is_missing_only_in_a_strict_search() {
+    let mut region = Region { is_observed: true, ..region([down("a", Absence::Silent)]) };
+    region.report.is_local = true;
+    region.report.lost_sibling = Some("us-3".to_owned());
+    for filter in [Filter::default(), by_agent(), by_class()] {
+        let plain = region.search(&filter, Thoroughness::Names);
+        assert_eq!((plain.is_partial(), plain.pings.len()), (false, 1));
+        assert!(region.search(&filter, Thoroughness::Strict).is_partial());
     }
 }

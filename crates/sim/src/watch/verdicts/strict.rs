@@ -23,9 +23,7 @@ impl World {
     /// Returns a description if a strict search ends with 0 without a node that a reading has shown before.
     pub(super) fn false_strict_success(&self, search: &FinishedSearch) -> Option<String> {
         let watch = self.watch();
-        let ping = watch
-            .first_ping(search)
-            .filter(|_| search.is_strict_success() && !self.only_observes(search))?;
+        let ping = watch.first_ping(search).filter(|_| search.is_strict_success())?;
         let began = search.period.start;
         let unfound = watch.nodes.keys().filter(|node| !search.found.contains(node.as_str()));
         let mut placed = unfound.filter_map(|node| Some((node, watch.region_of(node)?)));
@@ -36,6 +34,7 @@ impl World {
                 && !watch.has_returned_since(node, began)
                 && !watch.locations.moved_since(node, began)
                 && watch.is_in_reach(ping, node, region)
+                && (**region == search.region || !self.only_observes(search))
                 && watch.policies.always_exported(&search.judged(ping, region))
                 && !watch.has_malicious_hub(region)
                 && self.must_expect(search, region)
