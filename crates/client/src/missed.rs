@@ -228,7 +228,7 @@ impl MissedInRegion {
             parts.push(format!("and {more} more"));
         }
         if parts.is_empty() {
-            return "perhaps some nodes, because those that answered differ from its list"
+            return "possibly some nodes, because the replies do not match the region's node list"
                 .to_owned();
         }
         parts.join(", ")

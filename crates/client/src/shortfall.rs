@@ -118,7 +118,7 @@ impl Shortfall {
     /// Returns a text about the regions that have no list, among those that matter to the command.
     pub(crate) fn lack_of_lists(&self, matters: impl Fn(&str) -> bool) -> Option<String> {
         if self.is_unchecked {
-            return Some("no gateway has given a list of the nodes".to_owned());
+            return Some("no gateway has provided a node list".to_owned());
         }
         let regions = self.missed.unlisted_regions.iter().map(String::as_str);
         let regions = some_nodes(regions.filter(|region| matters(region)), NAMED);

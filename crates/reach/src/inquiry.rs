@@ -160,7 +160,7 @@ impl Inquiry {
             count => format!("{count} regions"),
         };
         Some(format!(
-            "answers from {regions} are still arriving: waiting up to {}",
+            "replies from {regions} are still arriving: waiting up to {}",
             human::span(OVERTIME_MAX)
         ))
     }

@@ -162,7 +162,7 @@ impl Judgement {
         let is_cut_off = !ranked.is_empty() && ranked.iter().all(|it| it.answer.is_cut_off);
         if let Some(gateway) = &observed.mute_gateway {
             judgement.other_notes.push(format!(
-                "gateway {gateway} may not answer clients, so routes count instead of its receipts"
+                "gateway {gateway} is not allowed to reply to clients, so a region counts as reached if there is a route to it"
             ));
         } else if is_cut_off && observed.answered.is_empty() {
             judgement.add_unknown(NO_REGION_REACHED);

@@ -97,7 +97,7 @@ async fn answers_that_are_on_their_way_at_the_timeout_are_awaited() {
     })
     .await;
 
-    assert!(ended.err.contains("answers from region us are still arriving"), "{ended:?}");
+    assert!(ended.err.contains("replies from region us are still arriving"), "{ended:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

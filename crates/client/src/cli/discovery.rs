@@ -116,7 +116,7 @@ impl Way {
     ) -> Found {
         for missing in &discovered.missing {
             console.warn(&format!(
-                "{missing}; its nodes are missing; --dm broadcast asks the nodes themselves"
+                "{missing}; its nodes are missing; use --dm broadcast to discover nodes directly"
             ));
         }
         print_warnings(&discovered, console);
@@ -341,6 +341,9 @@ fn print_warnings(discovered: &Discovered, console: &mut Console) {
         let mut names: Vec<_> = discovered.copies.iter().map(ToString::to_string).collect();
         names.sort();
         names.dedup();
-        console.warn(&format!("found more than once, but asked only once: {}", names.join(", ")));
+        console.warn(&format!(
+            "found more than once, but the request is sent only once: {}",
+            names.join(", ")
+        ));
     }
 }

@@ -39,7 +39,7 @@ pub enum CommandError {
     #[error(transparent)]
     Word(FilterError),
     /// The filter options are all empty, for example because a shell variable is not set.
-    #[error("the filter is empty and would select all nodes; omit the option to ask all nodes")]
+    #[error("the filter is empty and would select all nodes; to target all nodes, omit the option")]
     EmptyFilter,
     /// One of several filter options is empty.
     #[error("a filter by {kind} is empty and would exclude no node; give it a value, or omit it")]
@@ -130,11 +130,11 @@ pub enum CommandError {
     CompoundList,
     /// Standard input contains host names, but no option defines their purpose.
     #[error(
-        "standard input contains host names: add --nodes - to ask only these, or < /dev/null to ask all nodes"
+        "standard input contains host names: add --nodes - to target only these, or < /dev/null to target all nodes"
     )]
     NamesOnInput,
     /// Standard input was redirected from a command or file that named no nodes.
-    #[error("standard input contains no nodes; add < /dev/null to ask all nodes")]
+    #[error("standard input contains no nodes; add < /dev/null to target all nodes")]
     NothingOnInput,
     /// A client earlier in the pipeline printed neither JSON nor full host names.
     #[error(
@@ -149,7 +149,7 @@ pub enum CommandError {
     },
     /// Standard input is a pipe, and this system cannot inspect it for a list of nodes.
     #[error(
-        "standard input is a pipe: add --nodes - to ask the nodes in it, or < /dev/null to ignore it"
+        "standard input is a pipe: add --nodes - to target the nodes in it, or < /dev/null to ignore it"
     )]
     UnknownInput,
     /// A file or standard input cannot be read.

@@ -186,7 +186,7 @@ impl Discovered {
             Pong::Answer { sender, .. } => match Identity::try_from(sender) {
                 Ok(node) => self.add(node),
                 Err(error) => {
-                    self.troubles.push(format!("a node answered with an invalid name: {error}"))
+                    self.troubles.push(format!("a node replied with an invalid name: {error}"))
                 }
             },
             Pong::Trouble(trouble) => self.troubles.push(trouble),

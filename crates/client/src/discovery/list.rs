@@ -155,9 +155,7 @@ pub fn parse_list(text: &str, format: ListFormat, origin: &Path) -> Result<Disco
         format!("node list {list}: the nodes are those in {used}; {other} also has host names")
     }));
     for name in names.failed {
-        discovered
-            .troubles
-            .push(format!("{name} is not asked, because it failed in these results"));
+        discovered.troubles.push(format!("{name} is skipped, because it failed in these results"));
     }
     names.found.into_iter().for_each(|entry| discovered.add(entry.node));
     Ok(discovered)

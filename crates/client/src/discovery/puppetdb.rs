@@ -54,9 +54,7 @@ pub struct FilterProblem {
 #[non_exhaustive]
 pub enum PuppetDbError {
     /// The configuration names no PuppetDB.
-    #[error(
-        "the configuration names no PuppetDB: add [puppetdb] with name = \"https://host:8081\""
-    )]
+    #[error("no PuppetDB is configured: add [puppetdb] with name = \"https://host:8081\"")]
     None,
     /// The filter contains a condition that PuppetDB cannot evaluate.
     #[error(transparent)]

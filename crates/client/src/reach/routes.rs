@@ -66,7 +66,7 @@ impl<'a> RouteWatch<'a> {
     pub(crate) fn take_warnings(&mut self) -> impl Iterator<Item = String> {
         self.unreported.drain(..).map(|region| {
             let region = clean_line(&region);
-            format!("there is no route to region {region}: its further nodes are not asked; finish the job when it is back")
+            format!("there is no route to region {region}: the request is not sent to its remaining nodes; finish the job when the region is back")
         })
     }
 

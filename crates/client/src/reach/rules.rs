@@ -211,7 +211,8 @@ impl Ping {
         let unnamed: Vec<_> = self.unnamed.iter().map(|region| clean_line(region)).collect();
         let regions = some_nodes(unnamed.iter().map(AsRef::as_ref), NAMED);
         let noun = if unnamed.len() == 1 { "region" } else { "regions" };
-        (!unnamed.is_empty())
-            .then(|| format!("{noun} {regions}, where {node} may be: it answers no ping either"))
+        (!unnamed.is_empty()).then(|| {
+            format!("{noun} {regions}, where {node} may be: it does not reply to a ping either")
+        })
     }
 }

@@ -23,7 +23,11 @@ async fn find_lists_nodes_once_and_warns_of_copies() {
     let mut names: Vec<_> = ended.out.lines().collect();
     names.sort_unstable();
     assert_eq!((ended.code(), names), (0, vec!["n1", "n2"]));
-    assert!(ended.err.contains("warning: found more than once, but asked only once: n2\n"));
+    assert!(
+        ended
+            .err
+            .contains("warning: found more than once, but the request is sent only once: n2\n")
+    );
     assert!(ended.err.contains("Discovered 2 nodes using the mc method in 2.00 seconds"));
     let json = run(&mut client, "find --json").await.json();
     assert_eq!(json.as_array().unwrap().len(), 2);

@@ -396,7 +396,7 @@ async fn region_that_is_lost_after_its_receipt_is_in_doubt_unless_it_has_answere
 async fn routes_count_beside_a_sibling_that_may_not_answer() {
     // An obstacle leaves no doubt, so the discovery is not repeated, and the sibling is not noticed.
     for (kind, code, text) in [
-        (None, 0, "note: gateway eu-2 may not answer"),
+        (None, 0, "note: gateway eu-2 is not allowed to reply"),
         (Some(ObstacleKind::Away), 0, "1 site away: ap"),
         (Some(ObstacleKind::Blocked), 2, "region ap was not reached"),
     ] {

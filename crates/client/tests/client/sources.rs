@@ -162,7 +162,7 @@ async fn a_puppetdb_that_is_down_is_named_and_the_others_count() {
         err,
         format!(
             "warning: PuppetDB us (https://localhost:{port}) did not answer: connection refused; \
-             its nodes are missing; --dm broadcast asks the nodes themselves\n"
+             its nodes are missing; use --dm broadcast to discover nodes directly\n"
         )
     );
     assert!(is(code, 2));

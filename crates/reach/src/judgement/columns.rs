@@ -29,7 +29,7 @@ impl Judgement {
     pub fn notes(&self) -> Vec<String> {
         let notes = self.regions_with(&Doubt::MayBeEmpty).into_iter().map(|name| {
             let name = clean_line(&name);
-            format!("no node of region {name} answered, and no monitor shows whether it has any")
+            format!("no node of region {name} answered; without a monitoring endpoint, its gateways cannot tell whether it has any nodes")
         });
         notes.chain(self.other_notes.iter().cloned()).collect()
     }

@@ -141,7 +141,7 @@ fn count_costs_no_time_and_no_question() {
 fn search_waits_for_replies_that_are_still_arriving() {
     let ended = run(&[ping(200, (0..200).map(|node| (node * 100, node)))]);
     assert_eq!((ended.missing, ended.found.len(), ended.pings), (Missing::default(), 200, 1));
-    assert_eq!(ended.notices, ["answers from region us are still arriving: waiting up to 30s"]);
+    assert_eq!(ended.notices, ["replies from region us are still arriving: waiting up to 30s"]);
 }
 
 #[test]

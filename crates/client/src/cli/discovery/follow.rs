@@ -102,7 +102,7 @@ impl DiscoveryArgs {
         if copies.as_ref().is_some_and(|copies| !copies.is_empty()) {
             session
                 .console
-                .warn("if two machines have one name, both execute its requests; rename one");
+                .warn("if two machines have the same name, both run every request for that name; rename one of them");
         }
         let duplicates = copies.filter(|_| selects_by_name_only(wanted));
         Ok(Found { duplicates, have_answered: is_broadcast, is_listed, ..found })

@@ -53,9 +53,9 @@ pub(super) async fn predict(
     let is_unchecked = has_far_reply && prediction.known_regions.is_empty();
     if silence != Silence::NoSubscriber || by_admin.is_some() || is_unchecked {
         let effect = if prediction.known_regions.is_empty() {
-            "missing regions go unnoticed"
+            "the client cannot detect missing regions"
         } else {
-            "routes count instead of receipts"
+            "a region counts as reached if there is a route to it"
         };
         prediction
             .notes

@@ -26,7 +26,7 @@ impl Reach {
             } else {
                 regions.join(", ")
             };
-            session.note(&format!("the job does not ask {regions}: {reason}"));
+            session.note(&format!("the job does not include {regions}: {reason}"));
         }
     }
 }
@@ -39,9 +39,9 @@ fn describe(reason: Unasked, collective: &Collective) -> Option<String> {
         Unasked::NotExportedHere => format!("your region does not export collective {collective}"),
         Unasked::ObservedHere => format!("your region only observes collective {collective}"),
         Unasked::ExportRule => "an export rule of your region forbids it".to_owned(),
-        Unasked::NotFederated => "not named by --federations".to_owned(),
-        Unasked::NeverJoined => "listed, but never joined".to_owned(),
-        Unasked::Unknown => "the gateway gives no reason; see antiphon explain".to_owned(),
+        Unasked::NotFederated => "not listed in --federations".to_owned(),
+        Unasked::NeverJoined => "in the signed list, but never connected".to_owned(),
+        Unasked::Unknown => "the gateway did not say why; run antiphon explain".to_owned(),
         Unasked::Stopped => return None,
     })
 }

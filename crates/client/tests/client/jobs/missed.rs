@@ -75,7 +75,11 @@ async fn strict_needs_every_region_and_its_list() {
 
     let (mut without_gateways, _) = among(&[("a", good)]).await;
     without_gateways.require_known_nodes();
-    assert_ends(&run(&mut without_gateways, "find").await, 1, "no gateway has given a list");
+    assert_ends(
+        &run(&mut without_gateways, "find").await,
+        1,
+        "no gateway has provided a node list",
+    );
 }
 
 #[tokio::test(start_paused = true)]

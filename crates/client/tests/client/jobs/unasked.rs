@@ -10,19 +10,23 @@ async fn first_run_names_the_regions_that_it_does_not_ask() {
         (Unasked::NotExported, "collective mcollective is not exported there"),
         (Unasked::NotExportedHere, "your region does not export collective mcollective"),
         (Unasked::ExportRule, "an export rule"),
-        (Unasked::NotFederated, "not named by --federations"),
+        (Unasked::NotFederated, "not listed in --federations"),
     ] {
         let (site, us) = Site::listed(&["a"]).await;
         us.set(Us::Unasked(reason));
         site.lists.set(&["down"], antiphon_reach::Absence::Disconnected);
         let line = format!("{JOB} --job x");
 
-        assert_ends(&site.run(&line, &[]).await, 1, &format!("the job does not ask us: {text}"));
+        assert_ends(
+            &site.run(&line, &[]).await,
+            1,
+            &format!("the job does not include us: {text}"),
+        );
 
         site.connect(&["down"]).await;
         for later in [line.as_str(), JOB, "find --strict"] {
             let ended = site.run(later, &[]).await;
-            assert!(ended.code() == 0 && !ended.err.contains("does not ask"), "{ended:?}");
+            assert!(ended.code() == 0 && !ended.err.contains("does not include"), "{ended:?}");
         }
     }
 }
