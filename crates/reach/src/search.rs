@@ -41,6 +41,8 @@ pub struct Search {
     is_companions_turn: bool,
     /// True if the search is strict and has a filter.
     wants_companion: bool,
+    /// True if both pings were repeated, because the companion's replies contradicted a list of nodes.
+    has_repeated_for_lists: bool,
     recheck: Option<Recheck>,
     /// The pings of this round that the driver has not published yet; at most two.
     unsent: VecDeque<Ping>,
@@ -94,6 +96,7 @@ impl Search {
             has_given_notice: false,
             end: sent.at + timeout,
             wants_companion: is_strict && audience == Audience::Selected,
+            has_repeated_for_lists: false,
             inquiry: Inquiry::new(asker.clone(), audience, sent, now)
                 .comparing(scope.clone(), wanted.thoroughness),
             has_ended: false,
@@ -191,19 +194,26 @@ impl Search {
         }
         let mut finding = self.inquiry.finish();
         let mut may_help = self.inquiry.is_interrupted();
-        let mut lacks_companion = false;
+        let mut must_repeat_both = false;
         if let Finding::Judged(judgement) = &mut finding {
             if let Some(companion) = &mut self.companion {
                 let found = self.senders.iter().chain(&self.earlier).map(|(node, _)| node.as_str());
-                companion.complete(judgement, &found.collect());
+                let found = found.collect();
+                // A node that has stopped answers neither ping of another round. One that answers the
+                // companion again has been there all the time, and does not match.
+                if self.wants_companion && !self.has_repeated_for_lists {
+                    must_repeat_both = companion.contradicts_lists(judgement, &found);
+                    self.has_repeated_for_lists = must_repeat_both;
+                }
+                companion.complete(judgement, &found);
             } else {
-                lacks_companion = self.wants_companion || judgement.needs_companion();
+                must_repeat_both = self.wants_companion || judgement.needs_companion();
             }
             may_help |= judgement.is_worth_repeating();
         }
-        if lacks_companion || (may_help && self.attempts < ATTEMPTS_MAX) {
+        if must_repeat_both || (may_help && self.attempts < ATTEMPTS_MAX) {
             self.unsent.push_back(Ping::Discovery);
-            if lacks_companion || self.companion.is_some() {
+            if must_repeat_both || self.companion.is_some() {
                 self.unsent.push_back(self.companion_ping());
             }
             return Outcome::Repeat;

@@ -2,11 +2,12 @@
 
 use std::fs;
 
+use antiphon_lab::wait;
 use antiphon_tests::run;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
-use super::{DOWN, Fleet, INSTALL, NOT_CONNECTED, times_run};
+use super::{DOWN, Fleet, INSTALL, NOT_CONNECTED, PATIENCE, times_run};
 
 const DB_IN_EU: &str = "n1.eu.example.net";
 
@@ -63,6 +64,29 @@ async fn region_that_keeps_its_names_gives_numbers() {
     fleet.start_the_two().await;
     fleet.expect(line, 0).await;
     fleet.assert_each_ran_once("disable");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn job_waits_for_a_local_node_while_the_gateway_observes() {
+    let mut fleet = Fleet::up(2).await;
+    fleet.reconfigure("eu-1", |config| drop(config.insert("observe".into(), true.into()))).await;
+    fleet.nodes.get_mut(DB_IN_EU).unwrap().kill();
+    let is_missed = async || {
+        let missed = format!("Missed in eu: {DB_IN_EU} (not connected)");
+        fleet.user.run("find --strict").await.err.contains(&missed).then_some(())
+    };
+    wait::until(PATIENCE, is_missed).await.expect("the gateway reports its own node");
+    assert_eq!(fleet.expect("find", 0).await.err, "");
+    let line = "req puppet disable --job freeze";
+    assert!(fleet.expect(line, 1).await.err.contains(DB_IN_EU));
+
+    fleet.nodes.get_mut(DB_IN_EU).unwrap().start().unwrap();
+    fleet.until_found(3, "").await;
+
+    fleet.expect(line, 0).await;
+    for node in fleet.fabric.nodes_of("eu") {
+        assert_eq!(times_run(fleet.fabric.folder(), &node, "disable"), 1, "{node}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

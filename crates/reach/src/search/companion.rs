@@ -1,7 +1,8 @@
 //! The ping without the filter that accompanies a filtered one.
 //!
 //! A node that ignores a filtered ping either does not match, or is dead. It does not match only if it
-//! has answered this one.
+//! has answered this one. The two pings may take different routes, so a node that starts or stops between
+//! their arrivals gets only one of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -50,6 +51,29 @@ impl Companion {
         // A node that has only just answered may need a moment longer to evaluate the filter.
         let until = self.latest + WINDOW;
         if self.has_ended && now < until { Step::WaitUntil(until) } else { step }
+    }
+
+    /// Returns true if a node has answered only this ping, although its region lists it as absent. It may
+    /// have been down when the filtered ping arrived, or the list may be outdated.
+    pub(super) fn contradicts_lists(&self, filtered: &Judgement, found: &BTreeSet<&str>) -> bool {
+        let local = filtered.local_regions();
+        let mut replies = BTreeMap::<Option<&str>, u64>::new();
+        self.alive.values().for_each(|region| *replies.entry(region.as_deref()).or_default() += 1);
+        let statements = filtered.statements();
+        filtered.missed().into_iter().any(|(region, missed)| {
+            // A node that has moved is absent in one region, and rightly answers from another.
+            let origin = Some(region).filter(|region| !local.contains(*region));
+            let has_answered = |node: &String| {
+                self.alive.get(node).is_some_and(|from| from.as_deref() == origin)
+                    && !found.contains(node.as_str())
+            };
+            // Without names, such a node shows as more replies than the region has connected nodes.
+            let replies = replies.get(&origin).copied().unwrap_or(0);
+            let mut tallies = statements.get(region).into_iter().flat_map(|it| &it.tallies);
+            missed.named.keys().any(has_answered)
+                || (missed.unnamed_disconnected > 0
+                    && tallies.any(|(_, tally)| replies > tally.connected()))
+        })
     }
 
     /// Adds the result to that of the filtered ping, which the `found` nodes have answered.

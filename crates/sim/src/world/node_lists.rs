@@ -85,6 +85,7 @@ impl World {
         if !stopped {
             return self.announce_start(&region, node);
         }
+        self.watch.stop_announced(node);
         for slot in self.listeners(&region, node) {
             self.change_nodes(slot, |list, now| list.on_shutdown(node.as_str(), now));
             let event = Event::NodeStopped { node: IdentityHash::of(node.as_str()) };

@@ -48,6 +48,7 @@ impl World {
         let Some(broker) = self.brokers.get_mut(&region) else { return };
         if disconnected {
             broker.disconnect_node(node, self.now);
+            self.watch.node_left(node, self.now);
         } else {
             broker.nodes.add(node.clone(), self.now);
         }

@@ -127,13 +127,14 @@ fn observer_does_not_hide_that_the_other_gateways_are_dead() {
     assert_eq!(successes, [true, false]);
 }
 
-/// Returns the searches in `eu`, whose gateways only observe, after a step at second 20.
+/// Returns the searches in `eu`, whose gateways only observe, after a step.
 fn while_observing(is_strict: bool, step: &str) -> World {
     let text = format!(
-        "about = ''\nseeds = [1]\nrun_for = '60s'\n\
-         regions = {{ eu = {{ nodes = 2, observe = true }}, us = {{ nodes = 1 }} }}\n\
+        "about = ''\nseeds = [1]\nrun_for = '60s'\ngateway.poll = '10s'\n\
+         regions.eu = {{ nodes = 2, gateways = 1, observe = true }}\n\
+         regions.us = {{ nodes = 1, gateways = 1 }}\n\
          traffic = [{{ from = 'eu', search = 'all', strict = {is_strict}, every = '5s', start = '40s', until = '50s' }}]\n\
-         step = [{{ at = '20s', for = '35s', {step} }}]"
+         step = [{{ {step} }}]"
     );
     let plan = Scenario::parse("observing", &text).unwrap().plan("observing", &text).unwrap();
     let world = world_at(&plan, 1, gateway, Duration::from_secs(54));
@@ -145,7 +146,7 @@ fn while_observing(is_strict: bool, step: &str) -> World {
 #[test]
 fn observing_gateways_name_the_missed_nodes_of_their_own_region() {
     for is_strict in [false, true] {
-        let world = while_observing(is_strict, "disconnect = ['n2.eu.example.net']");
+        let world = while_observing(is_strict, "at = '20s', disconnect = ['n2.eu.example.net']");
         for search in world.watch().searches() {
             let missed = search.judgement.missed();
             let names: Vec<_> = missed.values().flat_map(|nodes| nodes.named.keys()).collect();
@@ -157,14 +158,43 @@ fn observing_gateways_name_the_missed_nodes_of_their_own_region() {
 
 #[test]
 fn observing_gateways_do_not_miss_another_region() {
-    let world = while_observing(true, "power_off = ['us']");
+    let world = while_observing(true, "at = '20s', power_off = ['us']");
     assert!(world.watch().searches().iter().all(FinishedSearch::is_strict_success));
 }
 
 #[test]
 fn observing_gateways_do_not_vouch_for_the_nodes_of_a_joined_broker() {
-    let world = while_observing(true, "join = ['eu', 'us']");
+    let world = while_observing(true, "at = '0s', join = ['eu', 'us']");
     for search in world.watch().searches() {
         assert!(search.judgement.unlisted().contains("us"), "{search:?}");
+    }
+}
+
+#[test]
+fn node_that_leaves_between_both_pings_is_missed_if_its_region_notices() {
+    const NODE: &str = "n1.r1.example.net";
+    let (before, after) = include_str!("found/6100134.toml").rsplit_once("stop_nodes").unwrap();
+    let unread = "[[step]]\nat = '31s500ms'\nfor = '1s400ms'\nmonitor_down = ['r1']\n";
+    for (step, fault, is_missed) in
+        [("stop_nodes", "", true), ("disconnect", "", true), ("disconnect", unread, false)]
+    {
+        let text = format!("{before}{step}{after}\n{fault}");
+        let plan = Scenario::parse("late", &text).unwrap().plan("late", &text).unwrap();
+
+        let world = world_at(&plan, plan.seeds[0], gateway, Duration::from_secs(37));
+
+        let mut searches = world.watch().searches().iter();
+        let search = searches
+            .find(|search| (30_970..30_980).contains(&search.period.start.as_millis()))
+            .unwrap();
+        let has_answered = |ping| {
+            world.watch().request(ping).unwrap().answers.keys().any(|node| node.as_str() == NODE)
+        };
+        let (filtered, companion) = (search.requests[0], search.requests[0] + 1);
+        assert!(has_answered(companion) && !has_answered(filtered), "the scenario has changed");
+        let missed = search.judgement.missed();
+        assert_eq!(missed.values().any(|nodes| nodes.named.contains_key(NODE)), is_missed);
+        assert_eq!(search.judgement.unmatched().contains(NODE), !is_missed);
+        assert_eq!(world.watch().violations(), []);
     }
 }

@@ -16,6 +16,8 @@ struct Node {
     server: &'static str,
     answers_after_ms: Option<u64>,
     matches: bool,
+    /// The number of the search's pings after which it answers no more.
+    stops_after: usize,
 }
 
 fn up(name: &str) -> Node {
@@ -25,6 +27,7 @@ fn up(name: &str) -> Node {
         server: "a",
         answers_after_ms: Some(10),
         matches: true,
+        stops_after: usize::MAX,
     }
 }
 
@@ -110,7 +113,8 @@ impl Region {
 
     fn publish(&self, ping: Ping, pending: &mut Pending, run: &mut Run) -> Sent {
         let id: RequestId = format!("{:032}", run.pings.len()).parse().unwrap();
-        for node in self.nodes.iter().filter(|node| node.matches || ping != Ping::Discovery) {
+        let running = self.nodes.iter().filter(|node| run.pings.len() < node.stops_after);
+        for node in running.filter(|node| node.matches || ping != Ping::Discovery) {
             let at = node.answers_after_ms.map(|millis| run.at + Duration::from_millis(millis));
             pending.extend(at.map(|at| (at, id.clone(), node.name.clone())));
         }
@@ -246,6 +250,38 @@ fn filtered_search_names_a_crashed_node_only_if_it_is_strict() {
     assert_eq!((strict.named(), strict.at), (EACH_ABSENCE.to_vec(), TIMEOUT));
     assert_eq!(strict.found, ["a".to_owned()].into());
     assert_eq!(*strict.judgement.unmatched(), ["e".to_owned()].into());
+}
+
+/// Returns a node that is listed as stopped, and answers only pings without the filter.
+fn listed_as_stopped(name: &str) -> Node {
+    Node { listed: Some(Absence::Stopped), matches: false, ..up(name) }
+}
+
+#[test]
+fn node_that_stops_between_both_pings_is_missed() {
+    // A region gives no names for the filtered ping if none of its nodes has answered that.
+    for (is_local, matches) in [(false, false), (false, true), (true, false), (true, true)] {
+        let stopping = Node { stops_after: 2, ..listed_as_stopped("b") };
+        let mut region = region([Node { matches, ..up("a") }, stopping]);
+        region.report.is_local = is_local;
+
+        let run = region.search(&by_class(), Thoroughness::Strict);
+
+        assert_eq!(run.named(), [("b", Absence::Stopped)]);
+        assert!(!run.judgement.unmatched().contains("b"));
+    }
+}
+
+#[test]
+fn outdated_list_costs_one_repetition_and_only_for_a_node_that_does_not_match() {
+    for (matches, pings) in [(false, 4), (true, 2)] {
+        let region = region([up("a"), Node { matches, ..listed_as_stopped("b") }]);
+
+        let run = region.search(&by_class(), Thoroughness::Strict);
+
+        assert_eq!((run.named(), run.pings.len()), (vec![], pings));
+        assert_eq!(run.judgement.unmatched().contains("b"), !matches);
+    }
 }
 
 #[test]

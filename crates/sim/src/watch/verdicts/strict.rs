@@ -1,11 +1,16 @@
 //! The check of `--strict`: exit code 0 means that no known node was missed, whether it is connected or not.
 
+use std::time::Duration;
+
 use antiphon_core::RegionId;
 use antiphon_reach::Thoroughness;
 use antiphon_wire::Identity;
 
 use super::{FinishedSearch, RESPONSE_MAX};
-use crate::{watch::SentRequest, world::World};
+use crate::{
+    watch::{SentRequest, Watch},
+    world::World,
+};
 
 impl FinishedSearch {
     /// Returns true if the command has the option `--strict`, and ends with exit code 0.
@@ -16,6 +21,27 @@ impl FinishedSearch {
             && self.judgement.missed().is_empty()
             && self.judgement.unlisted().is_empty()
             && !self.judgement.open_regions().is_empty()
+    }
+}
+
+impl Watch {
+    /// Records that a node has left its broker.
+    pub(crate) fn node_left(&mut self, node: &Identity, at: Duration) {
+        self.verdicts.vanished.insert(node.clone(), at);
+    }
+
+    /// Records that the node which has just left has announced its stop.
+    pub(crate) fn stop_announced(&mut self, node: &Identity) {
+        self.verdicts.vanished.remove(node);
+    }
+
+    /// Returns true if a node has answered the ping without the filter, and has left without notice before
+    /// the filtered one arrived. Until the next reading of its broker, it looks like one that does not match.
+    fn has_vanished_between_pings(&self, search: &FinishedSearch, node: &Identity) -> bool {
+        let mut filtered = search.requests.iter().filter_map(|number| self.request(*number));
+        search.judgement.unmatched().contains(node.as_str())
+            && self.verdicts.vanished.get(node).is_some_and(|at| search.period.contains(at))
+            && !filtered.any(|ping| ping.heard.contains_key(node))
     }
 }
 
@@ -32,6 +58,7 @@ impl World {
             self.first_read(region, node)
                 .is_some_and(|read| read < began && watch.matches_since(search, node, read))
                 && !watch.has_returned_since(node, began)
+                && !watch.has_vanished_between_pings(search, node)
                 && !watch.locations.moved_since(node, began)
                 && watch.is_in_reach(ping, node, region)
                 && (**region == search.region || !self.only_observes(search))
