@@ -85,9 +85,13 @@ impl Reach {
         reach.shortfall.is_unchecked = judgement.open_regions().is_empty() || lacks_own_region;
         reach.shortfall.missed = Missed::of(&judgement);
         // A gateway that only observes must not change the output of scripts, or make cron send mail.
+        // A table of groups stands for the whole fleet, so it shows these nodes even in a pipe.
+        let options = &session.client.options;
+        let shows_missed =
+            session.console.progress || options.group || !options.group_by.is_empty();
         for region in judgement.informative_regions() {
             reach.shortfall.missed.unlisted_regions.remove(&region);
-            if !session.console.progress {
+            if !shows_missed {
                 reach.shortfall.missed.nodes.remove(&region);
             }
         }

@@ -6,7 +6,7 @@ use crate::nodes::failing;
 use crate::support::Ended;
 
 impl Site {
-    async fn run_with_options(&self, line: &str) -> Ended {
+    pub(super) async fn run_with_options(&self, line: &str) -> Ended {
         run_in(&mut self.client(&[]).await, line, self.environment(&[])).await
     }
 }

@@ -60,6 +60,12 @@ async fn other_commands_name_a_local_node_only_at_a_terminal() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn table_of_groups_counts_a_local_node_even_in_a_pipe() {
+    let ended = without_db().await.run_with_options("req puppet status --group").await;
+    assert!(ended.code() == 0 && ended.out.contains("missed (offline)"), "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn lack_of_a_list_matters_only_to_a_strict_command() {
     let site = observing().await;
     site.start(&[("web", good)]).await;
