@@ -43,6 +43,10 @@ pub(crate) enum Status<'a> {
     NotRun(&'a str),
     /// The node has refused or failed to report the state of a task, with this message.
     Unreported(&'a str),
+    /// The node has replied although it was not sent the request.
+    Unexpected,
+    /// A task has one result for each name, and a node of another region has this name too.
+    Namesake,
     Silent,
     Missed,
     /// The node is offline, and may not match the filter.
@@ -128,6 +132,11 @@ impl<'a> Census<'a> {
         if !is_counted {
             self.push(node, Entry::Other(status));
         }
+    }
+
+    /// Adds a further node with a name that has been added already. Its region is unknown.
+    pub(crate) fn add_namesake(&mut self, name: &'a str) {
+        self.entries.push((Node { name, region: None }, Entry::Other(Status::Namesake)));
     }
 
     /// Returns true if a node of this name has been added, in any region.

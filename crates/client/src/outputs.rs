@@ -59,7 +59,9 @@ impl Output {
 
     /// Returns the value in the data of a reply. An absent value is null.
     pub(crate) fn value<'a>(&'a self, data: &'a Map<String, Value>) -> &'a Value {
-        in_object(data, &self.path).or(self.default.as_ref()).unwrap_or(&Value::Null)
+        let in_other_case = || data.iter().find(|(key, _)| key.eq_ignore_ascii_case(&self.path));
+        let value = in_object(data, &self.path).or_else(|| Some(in_other_case()?.1));
+        value.or(self.default.as_ref()).unwrap_or(&Value::Null)
     }
 }
 
@@ -84,13 +86,14 @@ fn in_value<'a>(value: &'a Value, path: &str) -> Option<&'a Value> {
     }
 }
 
-/// Returns a value as text: a string without its quotes, nothing for null, and otherwise JSON.
+/// Returns a value as text: a string without its quotes, nothing for null, and otherwise JSON. Line feeds
+/// and spaces at the end are left out, because the output of a command usually has some.
 pub(crate) fn text(value: &Value) -> Cow<'_, str> {
     match value {
         Value::Null => "".into(),
         Value::Bool(true) => "true".into(),
         Value::Bool(false) => "false".into(),
-        Value::String(text) => text.into(),
+        Value::String(text) => text.trim_end().into(),
         Value::Number(_) | Value::Array(_) | Value::Object(_) => value.to_string().into(),
     }
 }

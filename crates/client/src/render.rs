@@ -28,7 +28,7 @@ pub(crate) use ping::ping_document;
 pub use ping::{PingAnswer, PingOutcome, ping_json, ping_line, ping_summary};
 pub use reply::{Show, replies, senders, summaries};
 pub use style::Style;
-pub(crate) use tasks::task_values;
+pub(crate) use tasks::TaskReply;
 pub use tasks::{Tally, TaskRun, TaskRunDocument};
 
 use crate::fabric::Missing;

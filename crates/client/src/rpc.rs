@@ -28,6 +28,9 @@ const SURPLUS_MAX: usize = 10_000;
 /// The additional time to wait for replies, for each node that is asked at once.
 const PATIENCE_PER_NODE: Duration = Duration::from_millis(2);
 
+/// The message of a node whose reply cannot be read. It has failed, but the statistics count it as silent.
+pub(crate) const INVALID_REPLY: &str = "its reply is invalid";
+
 /// A request to run an action.
 #[derive(Clone, Debug)]
 pub struct Call<'a> {
@@ -347,7 +350,7 @@ impl<'a, 'c> Run<'a, 'c> {
                         self.enter(RpcReply::read(&reply), place, progress);
                     }
                     Err(error) => {
-                        let message = "its reply is invalid".to_owned();
+                        let message = INVALID_REPLY.to_owned();
                         let result = NodeResult { state: State::Failed, message };
                         self.exchange.note_reply(transport.sender().unwrap_or_default(), result);
                         let sender = clean(transport.sender().unwrap_or("an unnamed node"));

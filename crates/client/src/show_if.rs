@@ -153,10 +153,7 @@ impl Pattern {
             | Value::Bool(_)
             | Value::Number(_)
             | Value::String(_)
-            | Value::Object(_) => {
-                // The output of a command ends with a line feed, which a user does not type.
-                self.matches_text(text(value).trim())
-            }
+            | Value::Object(_) => self.matches_text(text(value).trim_start()),
         }
     }
 

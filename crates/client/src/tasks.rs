@@ -33,8 +33,8 @@ pub use id::{TaskId, TaskIdError};
 pub(crate) use outcome::UNREPORTED;
 pub use outcome::{Outcome, State};
 pub use request::{LimitError, Run};
-pub(crate) use run::secrets;
 pub use run::{Event, TaskError, download, run, run_in_batches, start, start_all};
+pub(crate) use run::{is_unasked, secrets};
 pub use source::{Source, SourceError};
 
 #[cfg(doc)]

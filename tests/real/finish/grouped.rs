@@ -84,4 +84,9 @@ async fn nodes_of_one_name_are_counted_in_their_own_regions() {
 
     assert!(has_row(&table.out, "3.0.9-1 1 1 - n1.eu"), "{table:#?}");
     assert!(has_row(&table.out, "3.5.1-1 2 - 2 n1.eu n1.us"), "{table:#?}");
+
+    let selected = fleet.expect(&format!("{QUESTION} --show-if ensure=3.0.9-1 --senders"), 0).await;
+    assert!(selected.err.contains(&format!("not selected: {NAME};")), "{selected:#?}");
+    let task = fleet.expect(&format!("{} --group", fleet.task()), 0).await;
+    assert!(has_row(&task.out, "no result (same name) 1 - 1 n1.eu"), "{task:#?}");
 }

@@ -4,6 +4,8 @@ mod layout;
 mod lines;
 mod row;
 
+use std::collections::HashSet;
+
 use antiphon_output::human;
 
 use self::layout::Layout;
@@ -82,6 +84,21 @@ fn notes(groups: &Groups<'_>, layout: &Layout<'_>) -> Vec<String> {
     if !layout.domain.is_empty() && layout.names_heading().is_none() {
         lines::wrap(&format!("All names end in {}", layout.domain), layout.width, &mut notes);
     }
+    let is_empty = |index: usize| {
+        groups
+            .values
+            .iter()
+            .all(|(values, _)| values.get(index).is_none_or(|value| value.is_empty()))
+    };
+    for (index, column) in layout.columns.iter().enumerate() {
+        if !groups.values.is_empty() && is_empty(index) {
+            lines::wrap(
+                &format!("No reply has a value for {}", column.name),
+                layout.width,
+                &mut notes,
+            );
+        }
+    }
     if !groups.repeated.is_empty() {
         let nodes = some_nodes(groups.repeated.iter().copied(), REPEATED_NAMED);
         let note = format!("Replied more than once, and counted once: {nodes}");
@@ -119,6 +136,8 @@ impl<'g> Rows<'g> {
                 Status::NotRun(reason) => rows.failures.push(gap("not run", reason)),
                 Status::Unreported(reason) => rows.failures.push(gap("state not reported", reason)),
                 Status::Running => rows.gaps.push(gap("still running", "")),
+                Status::Unexpected => rows.gaps.push(gap("unexpected reply", "")),
+                Status::Namesake => rows.gaps.push(gap("no result (same name)", "")),
                 Status::Silent => rows.gaps.push(gap("silent (no reply)", "")),
                 Status::Missed => rows.gaps.push(gap("missed (offline)", "")),
                 Status::MaybeMissed => rows.gaps.push(gap("missed (may not match)", "")),
@@ -166,10 +185,17 @@ impl<'g> Rows<'g> {
         };
         let (counted, gaps) = (least(&self.counted), least(&self.gaps));
         let height = height.saturating_sub(counted.len() + gaps.len());
-        let values = |height| first_rows(&self.values, Rest::Values, layout, height);
+        // Each value of the first column comes first once, so that many outputs of a command do not push
+        // out the node with another exit code.
+        let mut seen = HashSet::new();
+        let (firsts, further): (Vec<_>, Vec<_>) =
+            self.values.iter().partition(|row| seen.insert(row.first_value()));
+        let values = [firsts, further].concat();
+        let values = |height| first_rows(&values, Rest::Values, layout, height);
         // Failures may take half of the space, and more if the values leave it.
         let for_failures = height.saturating_sub(values(height / 2).len());
-        let failures = first_rows(&self.failures, Rest::Failures, layout, for_failures);
+        let failures =
+            first_rows(&Vec::from_iter(&self.failures), Rest::Failures, layout, for_failures);
         [values(height.saturating_sub(failures.len())), counted, failures, gaps].concat()
     }
 }
@@ -182,7 +208,7 @@ enum Rest {
 }
 
 /// Returns the lines of as many rows as fit, and of one row with all further nodes.
-fn first_rows(rows: &[Row<'_>], rest: Rest, layout: &Layout<'_>, height: usize) -> Vec<String> {
+fn first_rows(rows: &[&Row<'_>], rest: Rest, layout: &Layout<'_>, height: usize) -> Vec<String> {
     let mut shown: Vec<Vec<String>> = Vec::new();
     let used = |shown: &[Vec<String>]| shown.iter().map(Vec::len).sum::<usize>();
     for row in rows {

@@ -208,25 +208,49 @@ fn node(outcome: &Outcome, style: Style) -> String {
         }
     };
     out.push('\n');
-    let printed = match outcome.output.get("_output").and_then(Value::as_str) {
-        Some(text) if outcome.output.len() == 1 => text.to_owned(),
-        _ if outcome.output.is_empty() => String::new(),
-        _ => Value::Object(shown(&outcome.output)).to_string(),
-    };
-    for line in printed.lines().chain(outcome.stderr.lines()) {
+    for line in printed(outcome).lines().chain(outcome.stderr.lines()) {
         out.push_str(&format!("    {}\n", crate::text::clean(line)));
     }
     out
 }
 
-/// Returns the values by which the result of a task is grouped: its output, and what it wrote to standard
-/// error.
-pub(crate) fn task_values(outcome: &Outcome) -> Map<String, Value> {
-    let mut values = shown(&outcome.output);
-    if !outcome.stderr.is_empty() {
-        values.entry("stderr").or_insert_with(|| outcome.stderr.as_str().into());
+/// Returns the text that a task has printed, or its JSON object.
+fn printed(outcome: &Outcome) -> String {
+    match outcome.output.get("_output").and_then(Value::as_str) {
+        Some(text) if outcome.output.len() == 1 => text.to_owned(),
+        _ if outcome.output.is_empty() => String::new(),
+        _ => Value::Object(shown(&outcome.output)).to_string(),
     }
-    values
+}
+
+/// The outcome of a task, with the parts by which it is grouped.
+pub(crate) struct TaskReply<'a> {
+    pub(crate) outcome: &'a Outcome,
+    /// The output of a task that has succeeded, and what it wrote to standard error.
+    pub(crate) values: Map<String, Value>,
+    /// The reason of a failure, followed by all that the task has printed.
+    pub(crate) message: String,
+}
+
+impl<'a> TaskReply<'a> {
+    pub(crate) fn of(outcome: &'a Outcome) -> Self {
+        if outcome.state != State::Succeeded {
+            let printed = printed(outcome);
+            let parts = [&outcome.reason, &printed, &outcome.stderr];
+            let lines: Vec<_> = parts.iter().flat_map(|part| part.lines()).collect();
+            return Self { outcome, values: Map::new(), message: lines.join("\n") };
+        }
+        let mut values = shown(&outcome.output);
+        if !values.contains_key("output")
+            && let Some(text) = values.remove("_output")
+        {
+            values.insert("output".to_owned(), text);
+        }
+        if !outcome.stderr.is_empty() {
+            values.entry("stderr").or_insert_with(|| outcome.stderr.as_str().into());
+        }
+        Self { outcome, values, message: String::new() }
+    }
 }
 
 /// Returns the output of a task, without the part that the task marks as secret (revision 6 of the

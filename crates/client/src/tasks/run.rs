@@ -32,6 +32,11 @@ const HELD_BACK: &str = "not started, because there is no route to its region";
 /// The reason for nodes whose batch `--stop-at` forbids.
 const STOPPED: &str = "not started, because too many nodes have failed";
 
+/// Returns true if the command has ended before it was the node's turn to start the task.
+pub(crate) fn is_unasked(outcome: &Outcome) -> bool {
+    outcome.state == State::NotRun && [INTERRUPTED, STOPPED].contains(&outcome.reason.as_str())
+}
+
 /// An event during a run.
 #[derive(Debug)]
 pub enum Event<'a> {

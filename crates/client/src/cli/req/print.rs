@@ -17,7 +17,7 @@ use crate::ddl::Action;
 use crate::missed::UNKNOWN_REGION;
 use crate::regions::Place;
 use crate::render::{self, Additions, Show};
-use crate::results::Results;
+use crate::results::{Results, RpcReply};
 use crate::rpc::Gathered;
 use crate::show_if::{self, Match};
 use crate::text::some_nodes;
@@ -117,6 +117,14 @@ impl ReqArgs {
             // Otherwise a script would take an empty selection for the answer that no node matches.
             *verdict = Verdict::Partial;
         }
+        warn_of_namesakes(gathered, &selected, console);
+        let has_list =
+            |typed: &str| typed.split_once(',').is_some_and(|(_, rest)| rest.contains('='));
+        if selected.results.replies.is_empty()
+            && view.conditions.iter().any(|it| has_list(&it.typed))
+        {
+            console.warn("--show-if takes a comma as part of the value; to give several conditions, repeat the option");
+        }
         let stats = &gathered.results.stats;
         if self.is_terse() && !stats.no_responses.is_empty() {
             let silent = some_nodes(stats.no_responses.iter().map(String::as_str), NAMED);
@@ -148,5 +156,24 @@ impl ReqArgs {
             ));
         }
         Ok(verdict)
+    }
+}
+
+/// Warns of selected nodes whose name a node of another region has too, if that one is not selected.
+fn warn_of_namesakes(all: &Gathered, selected: &Gathered, console: &mut Console) {
+    let repeated = &all.results.stats.unexpected;
+    let repeated = |(reply, _): &(&RpcReply, &Place)| repeated.contains_key(&reply.sender);
+    let chosen = selected.replies().filter(repeated).map(|(reply, place)| (&reply.sender, place));
+    let chosen: BTreeSet<_> = chosen.collect();
+    let names: BTreeSet<_> = chosen.iter().map(|(name, _)| *name).collect();
+    let others = all.replies().filter(|(reply, place)| {
+        names.contains(&reply.sender) && !chosen.contains(&(&reply.sender, *place))
+    });
+    let shared: BTreeSet<_> = others.map(|(reply, _)| reply.sender.as_str()).collect();
+    if !shared.is_empty() {
+        console.warn(&format!(
+            "a request to these names also reaches a node in another region that is not selected: {}; limit it with --federations",
+            some_nodes(shared, NAMED)
+        ));
     }
 }

@@ -29,7 +29,7 @@ use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::job::{Acting, Inputs as JobInputs, Job, Work};
 use crate::limit::Limit;
-use crate::render::task_values;
+use crate::render::TaskReply;
 use crate::tasks::{self, AGENT, Inputs, Noop, Outcome, Run, Task, TaskId, TaskName};
 
 /// Options of `antiphon tasks run`.
@@ -258,8 +258,8 @@ impl RunArgs {
             .await;
         mask(&mut outcomes, run.inputs);
         outcomes.extend(absent.iter().cloned().map(Outcome::absent));
-        let values = outcomes.iter().map(|outcome| (outcome, task_values(outcome)));
-        let fleet = Fleet { replies: Replies::Task(values.collect()), found, absent };
+        let replies = Replies::Task(outcomes.iter().map(TaskReply::of).collect());
+        let fleet = Fleet { replies, found, absent };
         let display = Display {
             format: self.format,
             all: self.verbose,

@@ -1,9 +1,8 @@
 //! Collects every node that a command was meant for: from its replies, its search and its job.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_wire::Identity;
-use serde_json::{Map, Value};
 
 use crate::cli::discovery::Found;
 use crate::client::Client;
@@ -11,9 +10,10 @@ use crate::grouping::{Blind, Census, Node, Status};
 use crate::job::{Gap, Reason, Scope, State};
 use crate::missed::UNKNOWN_REGION;
 use crate::regions::Place;
-use crate::rpc::Gathered;
+use crate::render::TaskReply;
+use crate::rpc::{Gathered, INVALID_REPLY};
 use crate::show_if::{self, Condition, Match};
-use crate::tasks::{self, Outcome};
+use crate::tasks;
 
 /// All that a command has learned about its nodes, apart from its job.
 pub(in crate::cli) struct Fleet<'a> {
@@ -25,15 +25,14 @@ pub(in crate::cli) struct Fleet<'a> {
 
 pub(in crate::cli) enum Replies<'a> {
     Action(&'a Gathered),
-    /// The outcomes, each with the values by which it is grouped.
-    Task(Vec<(&'a Outcome, Map<String, Value>)>),
+    Task(Vec<TaskReply<'a>>),
 }
 
 impl Fleet<'_> {
     pub(super) fn has_several_nodes(&self) -> bool {
         match &self.replies {
             Replies::Action(gathered) => gathered.results.stats.discovered > 1,
-            Replies::Task(outcomes) => outcomes.len() > 1,
+            Replies::Task(replies) => replies.len() > 1,
         }
     }
 
@@ -50,10 +49,10 @@ impl Fleet<'_> {
                 let failed = gathered.results.replies.iter().filter(|reply| !reply.status.is_ok());
                 failed.map(|reply| reply.sender.as_str()).collect()
             }
-            Replies::Task(outcomes) => outcomes
+            Replies::Task(replies) => replies
                 .iter()
-                .filter(|(outcome, _)| outcome.state == tasks::State::Failed)
-                .map(|(outcome, _)| outcome.node.as_str())
+                .filter(|reply| reply.outcome.state == tasks::State::Failed)
+                .map(|reply| reply.outcome.node.as_str())
                 .collect(),
         }
     }
@@ -78,33 +77,29 @@ impl Fleet<'_> {
             Replies::Action(gathered) => {
                 add_replies(gathered, conditions, own_region, &mut census);
                 for name in &gathered.results.stats.no_responses {
-                    // After an interrupt, the statistics count the later batches as silent too.
-                    let state = client.job.progress().state_by_name(name);
-                    let is_unasked = state.is_some_and(State::is_waiting);
-                    census.add(
-                        locate(name),
-                        if is_unasked { Status::NotAsked } else { Status::Silent },
-                    );
+                    let status = match client.job.progress().state_by_name(name) {
+                        // After an interrupt, the statistics count the later batches as silent too.
+                        Some(state) if state.is_waiting() => Status::NotAsked,
+                        Some(State::Failed) => Status::Failed(INVALID_REPLY),
+                        Some(_) | None => Status::Silent,
+                    };
+                    census.add(locate(name), status);
                 }
             }
-            Replies::Task(outcomes) => {
-                for (outcome, data) in outcomes {
-                    let node = locate(outcome.node.as_str());
-                    match outcome.state {
-                        tasks::State::Succeeded => census.add_reply(node, data),
-                        tasks::State::Running => census.add(node, Status::Running),
-                        tasks::State::Failed => census.add(node, Status::Failed(&outcome.reason)),
-                        tasks::State::NotRun => census.add(node, Status::NotRun(&outcome.reason)),
-                        tasks::State::Silent => {
-                            let refusal = outcome.reason.strip_prefix(tasks::UNREPORTED);
-                            census.add(node, refusal.map_or(Status::Silent, Status::Unreported));
-                        }
-                    }
+            Replies::Task(replies) => {
+                for reply in replies {
+                    let node = locate(reply.outcome.node.as_str());
+                    add_task_reply(node, reply, &mut census);
+                    client
+                        .regions
+                        .namesakes(node.name)
+                        .skip(1)
+                        .for_each(|_| census.add_namesake(node.name));
                 }
             }
         }
         self.add_shortfall(client, &mut census);
-        add_job(client, locate, &mut census);
+        self.add_job(client, locate, &mut census);
         census
     }
 
@@ -138,6 +133,58 @@ impl Fleet<'_> {
             }
         }
     }
+
+    /// Adds the nodes of the job that this run has not asked, and the regions that no run has reached.
+    fn add_job<'c>(
+        &self,
+        client: &'c Client,
+        locate: impl Fn(&'c str) -> Node<'c>,
+        census: &mut Census<'c>,
+    ) {
+        let progress = client.job.progress();
+        let has_searched = client.job.has_history() && !self.found.method.is_empty();
+        for node in progress.in_states(|_| true) {
+            if census.has(node.as_str()) {
+                continue;
+            }
+            let status = match progress.state(node) {
+                // An entry of the user's list that no search has found may not be a node at all.
+                Some(State::LeftOut(_)) if progress.unchecked.contains(node) => continue,
+                None | Some(State::LeftOut(Reason::Unmatched)) => continue,
+                Some(State::LeftOut(Reason::Listed | Reason::Dismissed | Reason::Unexported)) => {
+                    Status::LeftOut
+                }
+                Some(State::Done) => Status::DoneEarlier,
+                Some(State::Failed | State::Undone | State::Passed) => {
+                    Status::FailedEarlier(progress.messages.of(node).unwrap_or_default())
+                }
+                Some(State::Silent) => Status::Silent,
+                Some(State::Running) => Status::Running,
+                // The command has looked for the node, which has not replied.
+                Some(State::Missed)
+                    if has_searched && client.regions.place(node.as_str()) == Place::Unknown =>
+                {
+                    Status::Missed
+                }
+                Some(State::Missed) => Status::NotAsked,
+                Some(State::Absent) => Status::MaybeMissed,
+            };
+            let located = locate(node.as_str());
+            census.add(
+                Node { region: located.region.or(progress.regions.of(node)), ..located },
+                status,
+            );
+        }
+        let Scope::Regions(open) = &progress.scope else { return };
+        for (region, gap) in open {
+            match gap {
+                Gap::Unreached | Gap::Unexpected => {
+                    census.add_blind(Some(region), Blind::Unreached)
+                }
+                Gap::Unnamed(_) | Gap::Unlisted => census.add_blind(Some(region), Blind::Uncertain),
+            }
+        }
+    }
 }
 
 fn add_replies<'c>(
@@ -147,6 +194,7 @@ fn add_replies<'c>(
     census: &mut Census<'c>,
 ) {
     let node = |name: &'c str, place: &'c Place| Node { name, region: place.region(own_region) };
+    let unasked = unasked_senders(gathered);
     for (reply, place) in gathered.replies() {
         let node = node(&reply.sender, place);
         if !reply.status.is_ok() {
@@ -154,6 +202,7 @@ fn add_replies<'c>(
             continue;
         }
         match show_if::test(conditions, &reply.data) {
+            _ if unasked.contains(node.name) => census.add_other_reply(node, Status::Unexpected),
             Match::Yes => census.add_reply(node, &reply.data),
             Match::No => census.add_other_reply(node, Status::NotSelected),
             Match::NotANumber(_) => census.add_other_reply(node, Status::NotComparable),
@@ -164,38 +213,34 @@ fn add_replies<'c>(
     }
 }
 
-/// Adds the nodes of the job that this run has not asked, and the regions that no run has reached.
-fn add_job<'c>(client: &'c Client, locate: impl Fn(&'c str) -> Node<'c>, census: &mut Census<'c>) {
-    let progress = client.job.progress();
-    for node in progress.in_states(|_| true) {
-        if census.has(node.as_str()) {
-            continue;
-        }
-        let status = match progress.state(node) {
-            // An entry of the user's list that no search has found may not be a node at all.
-            Some(State::LeftOut(_)) if progress.unchecked.contains(node) => continue,
-            None | Some(State::LeftOut(Reason::Unmatched)) => continue,
-            Some(State::LeftOut(Reason::Listed | Reason::Dismissed | Reason::Unexported)) => {
-                Status::LeftOut
-            }
-            Some(State::Done) => Status::DoneEarlier,
-            Some(State::Failed | State::Undone | State::Passed) => {
-                Status::FailedEarlier(progress.messages.of(node).unwrap_or_default())
-            }
-            Some(State::Silent) => Status::Silent,
-            Some(State::Running) => Status::Running,
-            Some(State::Missed) => Status::NotAsked,
-            Some(State::Absent) => Status::MaybeMissed,
-        };
-        let located = locate(node.as_str());
-        census
-            .add(Node { region: located.region.or(progress.regions.of(node)), ..located }, status);
+/// Returns the nodes of which every reply was unexpected.
+fn unasked_senders(gathered: &Gathered) -> BTreeSet<&str> {
+    let unexpected = &gathered.results.stats.unexpected;
+    let mut replies = BTreeMap::<_, usize>::new();
+    for reply in
+        gathered.results.replies.iter().filter(|reply| unexpected.contains_key(&reply.sender))
+    {
+        *replies.entry(reply.sender.as_str()).or_default() += 1;
     }
-    let Scope::Regions(open) = &progress.scope else { return };
-    for (region, gap) in open {
-        match gap {
-            Gap::Unreached | Gap::Unexpected => census.add_blind(Some(region), Blind::Unreached),
-            Gap::Unnamed(_) | Gap::Unlisted => census.add_blind(Some(region), Blind::Uncertain),
-        }
-    }
+    replies
+        .into_iter()
+        .filter(|(name, count)| unexpected.get(*name) == Some(count))
+        .map(|(name, _)| name)
+        .collect()
+}
+
+fn add_task_reply<'c>(node: Node<'c>, reply: &'c TaskReply<'_>, census: &mut Census<'c>) {
+    let status = match reply.outcome.state {
+        tasks::State::Succeeded => return census.add_reply(node, &reply.values),
+        tasks::State::Running => Status::Running,
+        tasks::State::Failed => Status::Failed(&reply.message),
+        tasks::State::NotRun if tasks::is_unasked(reply.outcome) => Status::NotAsked,
+        tasks::State::NotRun => Status::NotRun(&reply.message),
+        tasks::State::Silent => reply
+            .outcome
+            .reason
+            .strip_prefix(tasks::UNREPORTED)
+            .map_or(Status::Silent, Status::Unreported),
+    };
+    census.add(node, status);
 }

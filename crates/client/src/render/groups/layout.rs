@@ -111,7 +111,7 @@ impl<'g> Layout<'g> {
     pub(super) fn header(&self) -> String {
         let headings = self.columns.iter();
         let headings: Vec<_> = headings
-            .filter_map(|column| Some(pad(&heading(&column.name), column.width?)))
+            .filter_map(|column| Some(pad(&column.name.to_uppercase(), column.width?)))
             .collect();
         let label = if headings.is_empty() { RESULT.to_owned() } else { headings.join(GAP) };
         let mut cells = vec![pad(&label, self.label_width), pad_left(NODES, self.count_width)];
@@ -168,7 +168,7 @@ fn columns(groups: &Groups<'_>, room: usize) -> Vec<Column> {
         .collect();
     let possible = |(index, name): (usize, &String)| {
         let values = groups.values.iter().filter_map(|(values, _)| values.get(index));
-        possible_widths(values.map(|value| &**value), width_of(&heading(name)), room)
+        possible_widths(values.map(|value| &**value), width_of(&name.to_uppercase()), room)
     };
     let mut widths: Vec<_> = names.iter().enumerate().map(possible).collect();
     while width_together(widths.iter().filter_map(|widths| widths.last().copied())) > room {
@@ -188,7 +188,7 @@ fn possible_widths<'v>(
     let mut widths = BTreeSet::new();
     let mut has_long_value = false;
     for value in values.filter(|value| !value.is_empty()) {
-        match lines::cell(value, room) {
+        match lines::value_cell(value, room) {
             Some(cell) => drop(widths.insert(width_of(&cell))),
             None => has_long_value = true,
         }
@@ -202,11 +202,6 @@ fn possible_widths<'v>(
         width.max(heading).max(if has_values_below { BELOW.len() } else { 0 })
     });
     with_margins.filter(|width| *width <= room).collect()
-}
-
-fn heading(name: &str) -> String {
-    // The text that a task prints has the key `_output`.
-    name.trim_start_matches('_').to_uppercase()
 }
 
 fn width_together(widths: impl Iterator<Item = usize>) -> usize {

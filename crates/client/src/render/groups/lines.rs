@@ -9,6 +9,27 @@ use crate::text::clean_line;
 /// The distance between tab stops.
 const TAB_WIDTH: usize = 8;
 
+/// The beginnings of the texts that the table itself puts where values would be.
+const LABEL_STARTS: [&str; 17] = [
+    "(",
+    "done in",
+    "failed",
+    "left out",
+    "missed",
+    "no result",
+    "not a n",
+    "not asked",
+    "not run",
+    "not selected",
+    "perhaps",
+    "region not",
+    "silent",
+    "site is",
+    "state not",
+    "still running",
+    "unexpected",
+];
+
 /// Returns the number of columns that a text takes at a terminal.
 pub(super) fn width_of(text: &str) -> usize {
     text.width()
@@ -49,6 +70,15 @@ pub(super) fn cell(value: &str, width: usize) -> Option<String> {
         return None;
     }
     Some(one_line(value)).filter(|cell| width_of(cell) <= width)
+}
+
+/// Returns a value of a reply for a cell, as [`cell`] does. It is quoted if it could pass for a label.
+pub(super) fn value_cell(value: &str, width: usize) -> Option<String> {
+    let cell = cell(value, width)?;
+    if cell == "-" || LABEL_STARTS.iter().any(|start| cell.starts_with(start)) {
+        return Some(format!("\"{cell}\"")).filter(|quoted| width_of(quoted) <= width);
+    }
+    Some(cell)
 }
 
 /// Adds a line of text to `lines`, broken at spaces where that is possible.

@@ -80,6 +80,12 @@ impl<'g> Row<'g> {
         }
     }
 
+    /// Returns the value in the first column, if the row has values.
+    pub(super) fn first_value(&self) -> Option<&str> {
+        let Label::Values(values) = self.label else { return None };
+        values.first().map(|value| &**value)
+    }
+
     pub(super) fn lines(&self, layout: &Layout<'_>, detail: Detail) -> Vec<String> {
         let mut long_values = Vec::new();
         let label = self.label(layout, &mut long_values);
@@ -113,7 +119,7 @@ impl<'g> Row<'g> {
             Label::Values(values) => {
                 let mut cells = Vec::new();
                 for (column, value) in layout.columns.iter().zip(*values) {
-                    let cell = lines::cell(value, column.width.unwrap_or(0));
+                    let cell = lines::value_cell(value, column.width.unwrap_or(0));
                     if cell.is_none() {
                         long_values.push((&column.name, value));
                     }
@@ -142,8 +148,11 @@ impl<'g> Row<'g> {
         let all = if blind.is_some() { "?".to_owned() } else { self.members.count().to_string() };
         let mut cells = vec![pad_left(&all, layout.count_width)];
         let Regions::Columns(regions) = &layout.regions else { return cells };
+        // A job does not store the regions of the nodes that are done, so any region may have some.
+        let is_unplaced = matches!(self.label, Label::Count(_)) && by_region.contains_key(&None);
         for (region, width) in regions {
             let is_unknown = match (blind, region) {
+                _ if is_unplaced => true,
                 // Without a region, the row is about all of them.
                 (Some(blind), _) if blind.is_empty() => true,
                 (_, Some(region)) => blind.unwrap_or(&layout.unreached).contains(region),
@@ -230,7 +239,7 @@ fn region_list(
 
 /// Returns the lines of a value that is printed below its row.
 fn long_value(name: &str, value: &str, width: usize, detail: Detail) -> Vec<String> {
-    let lead = format!("{INDENT}{}: ", name.trim_start_matches('_'));
+    let lead = format!("{INDENT}{name}: ");
     if let Some(text) = lines::cell(value, width.saturating_sub(width_of(&lead))) {
         return vec![lead + &text];
     }

@@ -142,6 +142,35 @@ fn a_terminal_sums_up_the_rows_that_do_not_fit_and_still_shows_the_failure() {
 }
 
 #[test]
+fn many_outputs_do_not_push_out_the_node_with_another_exit_code() {
+    let entries = fleet(
+        10,
+        |region, number| json!({"exitcode": u8::from((region, number) == ("us", 9)), "stdout": format!("{region}{number}")}),
+    );
+    let text = table("shell run", &entries, TERMINAL);
+    assert!(text.lines().any(|row| row.starts_with("1 ") && row.ends_with("web09.us")), "{text}");
+}
+
+#[test]
+fn a_value_cannot_pass_for_a_label() {
+    let entries =
+        fleet(1, |region, _| json!({"status": if region == "us" { "failed\n" } else { "failed" }}));
+    let text = table("service status", &entries, PIPE);
+    assert!(text.contains("\n\"failed\"      3  "), "{text}");
+}
+
+#[test]
+fn an_output_that_no_reply_has_is_pointed_out() {
+    let entries = fleet(1, |_, _| json!({"v": 1}));
+    let columns = Columns::Chosen(vec![Output::at("V"), Output::at("w")]);
+    let text = groups_text(&census(&entries).group(&columns), PIPE);
+    assert!(
+        text.contains("\n1  -  ") && text.ends_with("\nNo reply has a value for w\n"),
+        "{text}"
+    );
+}
+
+#[test]
 fn many_regions_are_listed_in_each_row() {
     let shop = |number| {
         let data = json!({"status": if number == 3 { "stopped" } else { "running" }});
@@ -272,7 +301,7 @@ proptest! {
             prop_assert!(text.lines().all(|line| width_of(line) <= 80), "{}", text);
             prop_assert!(form.space.is_none_or(|space| text.lines().count() <= space.lines), "{}", text);
             let end = text.find("NODES").unwrap() + "NODES".len();
-            let rows = text.lines().skip(1).filter(|line| !line.starts_with([' ', 'A']));
+            let rows = text.lines().skip(1).filter(|line| !line.starts_with([' ', 'A', 'N']));
             let count = |line: &str| {
                 let mut cells = line.to_owned();
                 while width_of(&cells) > end {

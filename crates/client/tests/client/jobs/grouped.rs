@@ -63,6 +63,18 @@ async fn lost_region_is_never_shown_as_empty() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn node_that_is_still_offline_is_named_in_a_later_run() {
+    let (site, _us) = Site::listed(&["a"]).await;
+    site.set_power("off", false);
+    for _ in 0..2 {
+        let ended = site.run_with_options("req rpcutil ping --job p --group").await;
+        let is_named =
+            |row: &String| row.starts_with("missed (offline) 1") && row.ends_with(" off");
+        assert!(rows(&ended.out).iter().any(is_named), "{ended:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn selection_is_no_part_of_the_job() {
     let (site, _us) = Site::listed(&["a", "b"]).await;
     let first = site.run_with_options("req rpcutil ping --job p --show-if pong=0 --senders").await;
