@@ -39,12 +39,14 @@ async fn job_reminds_of_a_failed_undo_until_it_is_done() {
 
     fleet.nodes.get_mut(VICTIM).unwrap().start().unwrap();
     fleet.until_found(4, "").await;
+    fleet.assert_each_ran_once("disable");
+    // Unlike a real machine, a node of the lab loses Puppet's lock when it restarts.
+    fleet.expect(&format!("req puppet disable -I {VICTIM}"), 0).await;
     fleet.user.run(step(&finished, "To undo them")).await;
 
     let last = fleet.expect(LINE, 0).await;
     assert!(!last.err.contains("undo"), "{last:#?}");
     assert_eq!(last.err.lines().last(), finished.err.lines().last());
-    fleet.assert_each_ran_once("disable");
     fleet.assert_each_ran_once("enable");
     assert_eq!(times_run(fleet.fabric.folder(), VICTIM, "install"), 0);
 }
