@@ -7,6 +7,7 @@ use antiphon_broker::Srv;
 use antiphon_client::config::tasks::TaskSettings;
 use antiphon_client::config::{Config, ConfigError, Profile, Security, Source};
 use antiphon_client::{Environment, one_line};
+use antiphon_testkit::pki::{Authority, Subject};
 use tempfile::TempDir;
 
 const CHORIA: &str = "\
@@ -138,6 +139,50 @@ fn the_certificate_s_name_follows_choria_s_rules() {
     let mut root = environment(&[]);
     root.root = true;
     assert_eq!(name(&root), "shell1.example.net");
+}
+
+/// Returns the certificate's name for Alice in Debian's cron, which does not set `USER`.
+fn name_in_cron(files: &Files, settings: &str) -> String {
+    let text = format!(
+        "identity = shell1.example.net\nplugin.choria.middleware_hosts = a.example.net\n{settings}"
+    );
+    let source = Source::File(files.write("client.conf", &text));
+    let cron = environment(&[("USER", ""), ("LOGNAME", "alice")]);
+    match load(&source, &[], &cron).unwrap().security {
+        Security::V1 { name, .. } => name.unwrap(),
+        Security::V2 { .. } => panic!("the file says v1"),
+    }
+}
+
+#[test]
+fn cron_uses_the_login_name_unless_root_has_a_certificate() {
+    let files = Files::new();
+    let settings = format!("plugin.choria.ssldir = {}", files.0.path().display());
+    assert_eq!(name_in_cron(&files, &settings), "alice.mcollective");
+
+    files.write("certs/root.mcollective.pem", "");
+
+    assert_eq!(name_in_cron(&files, &settings), "root.mcollective");
+}
+
+#[test]
+fn cron_uses_the_login_name_unless_the_configured_certificate_is_the_hosts() {
+    let (files, ca) = (Files::new(), Authority::new("ca"));
+    let alice = || Subject::common_name("alice.mcollective");
+    for (subject, expected) in [
+        (alice(), "alice.mcollective"),
+        (alice().and_dns("shell1.example.net"), "shell1.example.net"),
+    ] {
+        let own = ca.write(expected, &subject);
+        let settings = format!(
+            "plugin.security.provider = file\nplugin.security.file.certificate = {}\n\
+             plugin.security.file.key = {}\nplugin.security.file.ca = {}\n",
+            own.certificate.display(),
+            own.key.display(),
+            own.ca.display(),
+        );
+        assert_eq!(name_in_cron(&files, &settings), expected);
+    }
 }
 
 #[test]

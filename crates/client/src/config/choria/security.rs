@@ -1,6 +1,8 @@
 //! The credentials that sign requests, and the security of the broker connection.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use antiphon_identity::Credentials;
 
 use super::super::{RemoteSigner, Security, TlsFiles};
 use super::Reader;
@@ -8,6 +10,7 @@ use super::Reader;
 const SIGNER: &str = "plugin.choria.security.request_signer";
 const ANONYMOUS: &str = "plugin.security.client_anon_tls";
 const CA: &str = "plugin.security.choria.ca";
+const ROOT: &str = "root.mcollective";
 
 impl Reader<'_> {
     pub(super) fn security(&mut self, identity: &str) -> Security {
@@ -26,12 +29,7 @@ impl Reader<'_> {
                 ca: PathBuf::new(),
                 name: None,
             },
-            "file" => Security::V1 {
-                certificate: settings.required_path("plugin.security.file.certificate"),
-                key: settings.required_path("plugin.security.file.key"),
-                ca: settings.required_path("plugin.security.file.ca"),
-                name: Some(self.certificate_name(identity)),
-            },
+            "file" => self.file_security(identity),
             "puppet" => self.puppet_security(),
             other => {
                 let wrong = format!(" {other:?} is not supported; use file, puppet or choria");
@@ -52,27 +50,47 @@ impl Reader<'_> {
 
     /// Returns the certificate and key in `plugin.choria.ssldir`, which has Puppet's file layout.
     fn puppet_security(&mut self) -> Security {
-        let user = self.environment.get("USER").unwrap_or("root");
-        let name = self.environment.get("MCOLLECTIVE_CERTNAME").map(str::to_owned);
-        let name = name.unwrap_or_else(|| format!("{user}.mcollective"));
         let folder = self.settings.path("plugin.choria.ssldir").unwrap_or_else(|| {
             let per_user = self.environment.expand("~/.puppetlabs/etc/puppet/ssl");
             if self.environment.root { "/etc/puppetlabs/puppet/ssl".into() } else { per_user }
         });
+        let certificate = |name: &str| folder.join(format!("certs/{name}.pem"));
+        let named = self.environment.get("MCOLLECTIVE_CERTNAME").map(str::to_owned);
+        let name = named.or_else(|| self.name_from("USER")).unwrap_or_else(|| {
+            // Debian's cron sets `LOGNAME`, but not `USER`. An entry that works with root's
+            // certificate must keep that caller.
+            let by_login = self.name_from("LOGNAME").filter(|_| !certificate(ROOT).exists());
+            by_login.unwrap_or_else(|| ROOT.to_owned())
+        });
         Security::V1 {
-            certificate: folder.join(format!("certs/{name}.pem")),
+            certificate: certificate(&name),
             key: folder.join(format!("private_keys/{name}.pem")),
             ca: folder.join("certs/ca.pem"),
             name: Some(name),
         }
     }
 
-    fn certificate_name(&self, identity: &str) -> String {
+    /// Returns the certificate and key that the configuration names.
+    fn file_security(&mut self, identity: &str) -> Security {
+        let certificate = self.settings.required_path("plugin.security.file.certificate");
+        let key = self.settings.required_path("plugin.security.file.key");
+        let ca = self.settings.required_path("plugin.security.file.ca");
+        // As with Puppet's layout, `LOGNAME` counts only if the name without it could not work.
+        let by_login = || {
+            let name = self.name_from("LOGNAME")?;
+            let names = names_in(&certificate, &key, &ca)?;
+            (names.contains(&name) && !names.iter().any(|own| own == identity)).then_some(name)
+        };
+        let by_user =
+            || self.name_from("USER").or_else(by_login).filter(|_| !self.environment.root);
         let named = self.environment.get("MCOLLECTIVE_CERTNAME").map(str::to_owned);
-        let user = self.environment.get("USER").filter(|_| !self.environment.root);
-        named
-            .or_else(|| user.map(|user| format!("{user}.mcollective")))
-            .unwrap_or_else(|| identity.to_owned())
+        let name = named.or_else(by_user).unwrap_or_else(|| identity.to_owned());
+        Security::V1 { certificate, key, ca, name: Some(name) }
+    }
+
+    /// Returns the certificate name of the user that an environment variable names.
+    fn name_from(&self, variable: &str) -> Option<String> {
+        self.environment.get(variable).map(|user| format!("{user}.mcollective"))
     }
 
     /// Returns the TLS files. `None` means plain TCP if the environment disables TLS. Otherwise it
@@ -116,4 +134,11 @@ impl Reader<'_> {
         };
         Some(RemoteSigner { url, token, seed, ca })
     }
+}
+
+/// Returns the names in a certificate. Returns `None` if the files are unusable, which the signer reports.
+fn names_in(certificate: &Path, key: &Path, ca: &Path) -> Option<Vec<String>> {
+    let credentials = Credentials::from_files(certificate, key, ca).ok()?;
+    let leaf = credentials.leaf();
+    Some(leaf.common_names.iter().chain(&leaf.dns_names).cloned().collect())
 }
