@@ -61,6 +61,16 @@ pub enum JobError {
         /// The time, in RFC 3339 format.
         at: String,
     },
+    /// The job has nothing left to do, and is too old to be continued.
+    #[error(
+        "job {name} expired at {at}; it is finished, so nothing was sent, and you can remove its cron entry; to run the action again, use a new name"
+    )]
+    FinishedAndExpired {
+        /// The name of the job.
+        name: String,
+        /// The time of its expiry, in RFC 3339 format.
+        at: String,
+    },
     /// No job has this name.
     #[error("there is no job {name}; to list the jobs: antiphon jobs")]
     Unknown {

@@ -103,13 +103,6 @@ impl JobFile {
         fs::remove_file(&self.path).map_err(failed("remove", &self.path))
     }
 
-    /// Replaces the whole content at once.
-    pub(super) fn replace(self, content: &Content) -> Result<(), JobError> {
-        let (draft, _) = draft(&self.path, &content.header, &content.progress)?;
-        draft.persist(&self.path).map_err(|failure| failed("write", &self.path)(failure.error))?;
-        Ok(())
-    }
-
     pub(super) fn path(&self) -> &Path {
         &self.path
     }
@@ -143,7 +136,7 @@ impl JobFile {
         let opened = Self { file, path: path.to_owned(), length: 0 };
         if appends {
             lock(&opened.file, path)?;
-            // The previous holder of the lock may have removed or replaced the file.
+            // The previous holder of the lock may have removed the file, and created another.
             let inode = |metadata: io::Result<fs::Metadata>| metadata.ok().map(|it| it.ino());
             if inode(opened.file.metadata()) != inode(fs::metadata(path)) {
                 return Err(JobError::InUse { path: path.to_owned() });

@@ -73,14 +73,13 @@ impl Folder {
     }
 
     /// Prepares the folder for a job that the user has named.
-    pub(super) fn make_room_for_named(&self, now_ms: u64) -> Result<(), JobError> {
+    pub(super) fn make_room_for_named(&self) -> Result<(), JobError> {
         self.create()?;
         let mut names = self.names()?;
         names.retain(|name| !name.is_generated());
         if names.len() >= NAMED_MAX {
             return Err(JobError::TooMany { max: NAMED_MAX });
         }
-        names.iter().for_each(|name| self.shrink_if_expired(name, now_ms));
         Ok(())
     }
 
@@ -106,31 +105,6 @@ impl Folder {
             fullest.and_then(Vec::pop).inspect(|job| evict(&job.path));
         }
         Ok(())
-    }
-
-    /// Removes the nodes from a finished job that has expired. Its file stays, because its command line
-    /// would otherwise begin it again. Ignores errors, because a large file does no harm.
-    pub(crate) fn shrink_if_expired(&self, name: &JobName, now_ms: u64) {
-        let path = self.path(name);
-        let is_due = |content: &Content| {
-            let definition = content.header.definition();
-            // `--except` needs the names to finish a job by hand.
-            definition.is_some_and(|it| it.is_expired(now_ms))
-                && content.progress.is_finished()
-                && !content.progress.is_shrunk()
-        };
-        let header = file::read_header(&path);
-        let definition = header.as_ref().and_then(|header| header.definition());
-        // `--except` may still use the file of an unnamed job.
-        if !name.is_generated()
-            && definition.is_some_and(|definition| definition.is_expired(now_ms))
-            && self.read(name).is_ok_and(|content| is_due(&content))
-            && let Ok((file, mut content)) = JobFile::open(&path, Access::Append)
-            && is_due(&content)
-        {
-            content.progress.shrink();
-            file.replace(&content).ok();
-        }
     }
 
     /// Creates the folder, and removes the drafts of killed commands.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use antiphon_wire::Version;
 
 use super::file::JobFile;
-use super::folder::or_unknown;
+use super::folder::{has_chosen_name, or_unknown};
 use super::header::{Header, InputsDigest, User};
 use super::record::Record;
 use super::results::Unsaved;
@@ -98,17 +98,20 @@ impl Job {
     /// Opens a stored file of any action.
     pub(crate) fn load(path: &Path, access: Access) -> Result<Self, JobError> {
         let (file, Content { header, progress }) = JobFile::open(path, access)?;
-        if progress.is_shrunk() {
-            let name = path.file_stem().unwrap_or_default().to_string_lossy();
-            return Err(expired(name.into_owned(), header.definition()));
-        }
-        Ok(Self {
+        let is_shrunk = progress.is_shrunk();
+        let job = Self {
             kind: Kind::Continued,
             header: Some(header),
             progress,
             file: (access == Access::Append).then_some(file),
             ..Self::default()
-        })
+        };
+        // With the file of such a job, `--except` would ask the machines that were built since.
+        if is_shrunk || (job.progress.is_finished() && job.is_expired() && has_chosen_name(path)) {
+            let name = path.file_stem().unwrap_or_default().to_string_lossy();
+            return Err(job.expired(name.into_owned()));
+        }
+        Ok(job)
     }
 
     /// Opens and locks the job with this name.
@@ -169,7 +172,7 @@ impl Job {
             Ok(job) => job.into_named(),
             // A job with a generated name may have been evicted, and must not begin again.
             Err(JobError::Unknown { .. }) if !name.is_generated() => {
-                folder.make_room_for_named(now_ms())?;
+                folder.make_room_for_named()?;
                 let mut job = Self { kind: Kind::Named { is_new: true }, ..Self::default() };
                 job.create(&folder.path(name), define(unlimited, settings)?)?;
                 job.brakes.limit = limit;
@@ -177,10 +180,8 @@ impl Job {
             }
             Err(error) => return Err(error),
         };
-        if let Err(error) = job.check_lifetime(name) {
-            drop(job);
-            folder.shrink_if_expired(name, now_ms());
-            return Err(error);
+        if job.is_expired() {
+            return Err(job.expired(name.to_string()));
         }
         // A job that began with a limit and without a name consists of the nodes that the limit chose.
         let is_cut = job.definition().is_some_and(|stored| stored.selection.limit.is_some());
@@ -201,11 +202,17 @@ impl Job {
         Self { kind: Kind::Named { is_new: false }, ..self }
     }
 
-    /// Checks that the job with this name has not expired.
-    fn check_lifetime(&self, name: &JobName) -> Result<(), JobError> {
-        match self.definition().filter(|definition| definition.is_expired(now_ms())) {
-            Some(definition) => Err(expired(name.to_string(), Some(definition))),
-            None => Ok(()),
+    fn is_expired(&self) -> bool {
+        self.definition().is_some_and(|definition| definition.is_expired(now_ms()))
+    }
+
+    /// Returns the error for a job that has expired.
+    fn expired(&self, name: String) -> JobError {
+        let at = date(self.definition().map(Definition::expires_ms).unwrap_or_default());
+        if self.progress.is_finished() {
+            JobError::FinishedAndExpired { name, at }
+        } else {
+            JobError::Expired { name, at }
         }
     }
 
@@ -263,8 +270,4 @@ fn define(work: &Work, settings: &JobSettings) -> Result<Definition, JobError> {
 /// Returns 32 random hexadecimal digits.
 fn random() -> Result<String, JobError> {
     new_request_id(Version::V1).map(|id| id.to_string()).map_err(|_| JobError::NoRandomness)
-}
-
-fn expired(name: String, definition: Option<&Definition>) -> JobError {
-    JobError::Expired { name, at: date(definition.map(Definition::expires_ms).unwrap_or_default()) }
 }

@@ -46,7 +46,7 @@ pub(crate) struct Progress {
     pub(crate) runs: BTreeSet<String>,
     pub(crate) undos: Undos,
     pub(crate) finished_ms: Option<u64>,
-    /// The numbers that an expired job has instead of its nodes.
+    /// The numbers that a job has instead of its nodes, if it has expired under 0.6.0 or 0.7.0.
     shrunk: Option<NodeCounts>,
 }
 
@@ -182,16 +182,7 @@ impl Progress {
         records
     }
 
-    /// Replaces the nodes by their numbers.
-    pub(super) fn shrink(&mut self) {
-        self.shrunk = Some(self.counts());
-        self.nodes = Nodes::default();
-        self.unchecked.clear();
-        self.needed_lists.clear();
-        self.regions = Labels::default();
-        self.hold = None;
-    }
-
+    /// Returns true if an earlier release has replaced the nodes by their numbers.
     pub(crate) fn is_shrunk(&self) -> bool {
         self.shrunk.is_some()
     }

@@ -71,7 +71,7 @@ pub(super) enum Record {
     NotUndone(NotUndone),
     /// The time at which the job was finished. It counts only as the last record.
     FinishedMs(u64),
-    /// The numbers that replace the names of a finished job that has expired.
+    /// The numbers by which 0.6.0 and 0.7.0 have replaced the names of a finished job that had expired.
     Shrunk(NodeCounts),
 }
 

@@ -24,7 +24,7 @@ pub struct JobsDocument {
 pub struct JobDocument<'a> {
     /// The job.
     job: ListedJob,
-    /// The nodes by their state. A named job that is finished and has expired may have lost them.
+    /// The nodes by their state. A finished job that has expired under 0.6.0 or 0.7.0 may have lost them.
     nodes: Nodes<'a>,
 }
 

@@ -193,8 +193,7 @@ fn records_restore_the_state() {
         job.apply(&record);
     }
     let mut shrunk = Progress::default();
-    run(&mut shrunk, &Coverage::Whole, &["a"]);
-    shrunk.shrink();
+    shrunk.apply(&Record::Shrunk(NodeCounts { done: 1, ..NodeCounts::default() }));
 
     for original in [&job, &shrunk] {
         let mut restored = Progress::default();

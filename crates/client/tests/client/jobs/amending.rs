@@ -137,7 +137,7 @@ async fn later_run_asks_for_the_results_of_running_tasks() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn expired_job_keeps_its_names_until_it_is_finished_by_hand() {
+async fn expired_job_is_finished_by_hand_and_keeps_its_names() {
     let (site, _) = Site::of_machines(&NODES).await;
     site.set_power("c", false);
     let job = site.run(&format!("{LINE} -j --expires 0s"), &[]).await.json()["job"].clone();
@@ -152,9 +152,17 @@ async fn expired_job_keeps_its_names_until_it_is_finished_by_hand() {
     let by_hand = LINE.replace("--job x", "--strict");
     assert_eq!((site.run(&by_hand, &[file]).await.code(), changes(NODES)), (0, [1; 4]));
 
-    assert_refused(&site.run(LINE, &[]).await, 64, "job x expired at 20");
-    assert!(!fs::read_to_string(file).unwrap().contains("d.far.us"));
-    assert_refused(&site.run(&by_hand, &[file]).await, 64, "expired");
+    assert_refused(&site.run(&by_hand, &[file]).await, 64, "job x expired at 20");
+    let over = site.run(LINE, &[]).await;
+    assert_refused(
+        &over,
+        64,
+        "it is finished, so nothing was sent, and you can remove its cron entry",
+    );
+    assert!(!over.err.contains("--except"), "{over:#?}");
+    site.run("req puppet status --job another", &[]).await;
+    assert_eq!(site.nodes_of("x").await["done"], json!(NODES));
+    site.jobs("forget another").await;
     let listed = &site.jobs("-j").await.json()["jobs"][0];
     assert_eq!((&listed["expired"], &listed["counts"]["done"]), (&json!(true), &json!(4)));
 }
