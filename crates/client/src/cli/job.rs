@@ -82,6 +82,9 @@ pub(super) async fn open(
     session.dismissed_regions.clone_from(&job.progress().dismissed_regions);
     // A finished job keeps its time, and has no node to dismiss.
     if job.is_named() && job.progress().is_finished() {
+        session.console.say(
+            "Nothing was sent, because this job is already finished. To run the action again, give --job a new name.",
+        );
         return Ok(OpenJob { job, ..OpenJob::default() });
     }
     let mut open = exceptions.add_lists_to(job)?;

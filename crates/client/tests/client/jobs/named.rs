@@ -33,6 +33,7 @@ async fn same_line_exits_with_zero_only_when_all_have_acted() {
     let messages = site.log.lock().unwrap().len();
     let again = site.run(&format!("{line} -j"), &[]).await;
     assert_ends(&again, 0, "Job freeze was finished at 20");
+    assert_ends(&again, 0, "Nothing was sent, because this job is already finished. To run the");
     assert_eq!(site.log.lock().unwrap().len(), messages, "not even a discovery");
     let job = &again.json()["job"];
     assert_eq!((&job["name"], &job["counts"]["done"]), (&json!("freeze"), &json!(3)));
