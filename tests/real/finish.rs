@@ -6,6 +6,7 @@ mod grouped;
 mod missed;
 mod named;
 mod signals;
+mod thaw;
 mod undo;
 
 use std::{
@@ -69,9 +70,7 @@ impl Fleet {
     async fn with_two_down(regions: usize) -> Self {
         let mut fleet = Self::up(regions).await;
         for node in DOWN {
-            let process = fleet.nodes.get_mut(node).unwrap();
-            process.terminate();
-            process.end(PATIENCE).await.unwrap();
+            fleet.stop(node).await;
         }
         fleet.until_found(3 * regions - 2, NOT_CONNECTED).await;
         fleet
@@ -84,6 +83,12 @@ impl Fleet {
         change(&mut config);
         fs::write(file, config.to_string()).unwrap();
         self.fabric.restart(gateway).await;
+    }
+
+    async fn stop(&mut self, node: &str) {
+        let process = self.nodes.get_mut(node).unwrap();
+        process.terminate();
+        process.end(PATIENCE).await.unwrap();
     }
 
     async fn start_the_two(&mut self) {
@@ -145,6 +150,10 @@ impl Fleet {
 fn times_run(folder: &Path, node: &str, action: &str) -> usize {
     let log = fs::read_to_string(folder.join(format!("{node}.audit"))).unwrap_or_default();
     log.matches(&format!(r#""action":"{action}""#)).count()
+}
+
+fn section<'a>(config: &'a mut toml::Table, name: &str) -> &'a mut toml::Table {
+    config.get_mut(name).and_then(toml::Value::as_table_mut).unwrap()
 }
 
 fn start_node(fabric: &Fabric, region: &str, node: &str) -> Process {

@@ -184,7 +184,7 @@ pub enum Command {
     Tasks(TasksCommand),
     /// List the stored jobs, and what each still has to do
     ///
-    /// A command such as `antiphon req puppet disable --job freeze` creates a job, which records
+    /// A command such as `antiphon req puppet disable --job freeze-0107` creates a job, which records
     /// the nodes that it has reached. To finish the job, run the same command again later.
     Jobs(JobsArgs),
     /// Run a gateway, or reload its configuration

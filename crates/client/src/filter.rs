@@ -3,8 +3,12 @@
 mod expression;
 mod fact;
 
+use std::collections::BTreeSet;
+
+use antiphon_filter::Pattern;
 use antiphon_settings::LIST_SYNTAX;
 use antiphon_wire::{Filter, IdError, Identity};
+use regex::Regex;
 
 pub use expression::ExpressionError;
 use expression::for_nodes;
@@ -176,6 +180,36 @@ pub fn literal_identities<'a>(filter: &'a Filter, agent: &str) -> Option<&'a [St
 /// Returns the only nodes that a filter can match, if it names them.
 pub(crate) fn named_by(filter: &Filter) -> Option<Vec<Identity>> {
     filter.names()?.iter().map(|name| name.parse().ok()).collect()
+}
+
+/// Returns a function that is true for the names that may match one of a filter's identities. It is
+/// true for all names if there are no identities.
+pub(crate) fn matcher_for(identities: &[String]) -> impl Fn(&str) -> bool {
+    let mut matches_all = identities.is_empty();
+    let mut literals = BTreeSet::new();
+    let mut expressions = Vec::new();
+    for identity in identities {
+        match Pattern::of(identity) {
+            Pattern::Text(name) => drop(literals.insert(name)),
+            Pattern::Regex(body) => match Regex::new(body) {
+                Ok(expression) => expressions.push(expression),
+                // Choria's nodes may understand an expression that this program does not.
+                Err(_) => matches_all = true,
+            },
+        }
+    }
+    move |name: &str| {
+        matches_all
+            || literals.contains(name)
+            || expressions.iter().any(|expression| expression.is_match(name))
+    }
+}
+
+/// Returns true if a filter has conditions that only a node can check, such as facts and classes.
+pub(crate) fn has_conditions(filter: &Filter) -> bool {
+    let by_node = Filter { agent: Vec::new(), identity: Vec::new(), ..filter.clone() };
+    // A region's list can be searched for one agent.
+    !by_node.is_empty() || filter.agent.len() > 1
 }
 
 fn given(texts: &[String]) -> impl Iterator<Item = &str> {

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_filter::Pattern;
 use antiphon_output::human;
 use antiphon_reach::{Absence, Judgement, MissedNodes};
-use regex::Regex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::filter::matcher_for;
 
 /// The maximum number of nodes in one state that a line names.
 const NODES_NAMED: usize = 10;
@@ -109,21 +109,7 @@ impl Missed {
         if identities.is_empty() || self.nodes.is_empty() {
             return;
         }
-        let mut literals = BTreeSet::new();
-        let mut expressions = Vec::new();
-        for identity in identities {
-            match Pattern::of(identity) {
-                Pattern::Text(name) => drop(literals.insert(name)),
-                Pattern::Regex(body) => {
-                    // Choria's nodes may understand an expression that this program does not.
-                    let Ok(expression) = Regex::new(body) else { return };
-                    expressions.push(expression);
-                }
-            }
-        }
-        self.retain(|name| {
-            literals.contains(name) || expressions.iter().any(|regex| regex.is_match(name))
-        });
+        self.retain(matcher_for(identities));
     }
 
     /// Removes the numbers of the regions in which only names matter to a command.

@@ -13,6 +13,7 @@ const ALLOW_MISSING_REGIONS: &str = "allow-missing-regions";
 const STRICT: &str = "strict";
 const EXCEPT: &str = "except";
 const JOB: &str = "job";
+const FROM_JOB: &str = "from-job";
 const EXPIRES: &str = "expires";
 const STOP_AT: &str = "stop-at";
 const GROUP: &str = "group";
@@ -43,6 +44,7 @@ pub struct Options {
     pub(crate) strict: bool,
     pub(crate) except: Vec<PathBuf>,
     pub(crate) job: Option<String>,
+    pub(crate) from_job: Option<String>,
     pub(crate) expires: Option<Duration>,
     pub(crate) stop_at: Option<String>,
     pub(crate) group: bool,
@@ -61,6 +63,7 @@ impl Options {
             strict: values(matches, STRICT).contains(&true),
             except: values(matches, EXCEPT),
             job: values(matches, JOB).pop(),
+            from_job: values(matches, FROM_JOB).pop(),
             expires: values(matches, EXPIRES).pop(),
             stop_at: values(matches, STOP_AT).pop(),
             group: values(matches, GROUP).contains(&true),
@@ -119,6 +122,12 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
             RUNNING,
             option(EXPIRES, "DURATION").value_parser(lifetime).requires(JOB).help(
                 "How long after its first run the job expires, such as 12h. An expired job sends no more requests [default: 7d]",
+            ),
+        ),
+        (
+            &["req", "tasks run"],
+            option(FROM_JOB, "NAME").help(
+                "Select the nodes on which this job succeeded, for example to reverse it; filters narrow them",
             ),
         ),
         (

@@ -21,12 +21,6 @@ impl Fleet {
         (output.status.code(), text)
     }
 
-    async fn stop(&mut self, node: &str) {
-        let process = self.nodes.get_mut(node).unwrap();
-        process.terminate();
-        process.end(PATIENCE).await.unwrap();
-    }
-
     /// Waits until a strict search misses exactly these nodes, and returns its messages. No search may
     /// succeed meanwhile.
     async fn until_missed(&self, nodes: &str) -> String {

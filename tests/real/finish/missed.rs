@@ -7,7 +7,7 @@ use antiphon_tests::run;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
-use super::{DOWN, Fleet, INSTALL, NOT_CONNECTED, PATIENCE, times_run};
+use super::{DOWN, Fleet, INSTALL, NOT_CONNECTED, PATIENCE, section, times_run};
 
 const DB_IN_EU: &str = "n1.eu.example.net";
 
@@ -20,10 +20,6 @@ fn actions(fleet: &Fleet, fact: &str) -> [String; 3] {
 
 async fn document(fleet: &Fleet, line: &str, code: i32) -> Value {
     serde_json::from_str(&fleet.expect(line, code).await.out).unwrap()
-}
-
-fn section<'a>(config: &'a mut toml::Table, name: &str) -> &'a mut toml::Table {
-    config.get_mut(name).and_then(toml::Value::as_table_mut).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -126,11 +126,23 @@ impl User {
     }
 
     pub(crate) async fn run(&self, line: &str) -> Ended {
-        let output =
-            timeout(PATIENCE, self.command(&[], line).output()).await.expect(line).unwrap();
-        assert_no_crash(&output);
-        let text = |bytes| String::from_utf8(bytes).unwrap();
-        Ended { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
+        end_of(self.command(&[], line), line).await
+    }
+
+    /// Runs a script as Debian's cron does: with `LOGNAME` but without `USER`, and with an empty pipe as
+    /// its input. Only the program's directory is added to the `PATH`.
+    pub(crate) async fn run_as_cron(&self, script: &str) -> Ended {
+        let mut command = Command::new("/bin/sh");
+        if let Some(id) = self.id {
+            command.uid(id).gid(id);
+        }
+        let login = antiphon_lab::names::USER.strip_suffix(".mcollective").unwrap();
+        let path = format!("{}:/usr/bin:/bin", self.program.parent().unwrap().display());
+        let (input, _) = std::io::pipe().unwrap();
+        command.args(["-c", script]).current_dir(&self.home).stdin(input).kill_on_drop(true);
+        command.env_clear().env("HOME", &self.home);
+        command.envs([("LOGNAME", login), ("SHELL", "/bin/sh"), ("PATH", &path)]);
+        end_of(command, script).await
     }
 
     /// Runs a command that a script of the test ends with SIGKILL.
@@ -150,4 +162,11 @@ impl User {
         };
         assert!(wait::until(PATIENCE, is_good).await.is_some(), "{:?}", self.run("find").await);
     }
+}
+
+async fn end_of(mut command: Command, line: &str) -> Ended {
+    let output = timeout(PATIENCE, command.output()).await.expect(line).unwrap();
+    assert_no_crash(&output);
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    Ended { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
 }

@@ -17,7 +17,7 @@ const SHORT_MAX: usize = 3;
 const FIRST: &[Example] = &[
     ("antiphon lab demo", "three regions on this machine"),
     ("antiphon config new --install --region eu --peer us=broker.us.example.net", ""),
-    ("antiphon req puppet disable --job freeze", "rerun until it exits with 0"),
+    ("antiphon req puppet disable --job freeze-0107", "rerun until it exits with 0"),
 ];
 
 /// The examples of all subcommands. The first words of a line decide to which command it belongs.
@@ -126,15 +126,16 @@ const EXAMPLES: &[Example] = &[
     ("antiphon find --dm puppetdb -C web", "look nodes up in PuppetDB"),
     ("antiphon req package status package=openssl --group", ""),
     ("antiphon req service restart service=nginx -C webserver --batch 10", ""),
-    ("antiphon req puppet disable --job freeze", "rerun until it exits with 0"),
+    ("antiphon req puppet disable --job freeze-0107", "rerun until it exits with 0"),
+    ("antiphon req puppet enable --job thaw-0107 --from-job freeze-0107", ""),
     ("antiphon req rpcutil get_fact fact=os.family", "on all nodes"),
     ("antiphon jobs", "what each job still has to do"),
-    ("antiphon jobs show freeze", "its nodes by state"),
-    ("antiphon jobs retry freeze", "retry the failed nodes"),
-    ("antiphon jobs retry freeze db1", "only this node"),
-    ("antiphon jobs dismiss freeze db1", "finish without this node"),
-    ("antiphon jobs dismiss freeze --region ap", "finish without a region"),
-    ("antiphon jobs forget freeze", ""),
+    ("antiphon jobs show freeze-0107", "its nodes by state"),
+    ("antiphon jobs retry freeze-0107", "retry the failed nodes"),
+    ("antiphon jobs retry freeze-0107 db1", "only this node"),
+    ("antiphon jobs dismiss freeze-0107 db1", "finish without this node"),
+    ("antiphon jobs dismiss freeze-0107 --region ap", "finish without a region"),
+    ("antiphon jobs forget freeze-0107", ""),
     ("antiphon facts os.family", "how many nodes have each value"),
     ("antiphon facts os.family --show-nodes", "also list the nodes"),
     ("antiphon playbook check upgrade.yaml", "sends no requests"),

@@ -22,7 +22,7 @@ const COMMON: [(&str, &str); 8] = [
 
 /// The other shared options by their long names, under their headings.
 const HEADINGS: [(&str, &[&str]); 8] = [
-    ("Selecting nodes", &["wa", "with", "select", "target", "nodes", "except"]),
+    ("Selecting nodes", &["wa", "with", "select", "target", "nodes", "from-job", "except"]),
     ("Missed nodes and regions", &["strict", "allow-missing-regions", "expires"]),
     (
         "Running",

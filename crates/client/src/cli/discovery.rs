@@ -17,7 +17,7 @@ pub(super) use found::Found;
 
 use super::CommandError;
 use super::answering::answering;
-use super::job::Revisit;
+use super::job::{FROM_JOB, Revisit, from_job};
 use super::options::seconds;
 use super::reach::{Purpose, Reach};
 use crate::cli::session::Session;
@@ -198,7 +198,31 @@ impl DiscoveryArgs {
         wanted: &Wanted,
         Session { client, console, .. }: &mut Session<'_>,
     ) -> Result<Way, CommandError> {
-        self.way(&client.config, &client.sources, wanted, console)
+        match from_job(client) {
+            Some(name) => self.way_from_job(name, wanted),
+            None => self.way(&client.config, &client.sources, wanted, console),
+        }
+    }
+
+    /// Returns the way of `--from-job`, which replaces the configured method. Fails if an option names
+    /// another source of nodes.
+    fn way_from_job(&self, name: &str, wanted: &Wanted) -> Result<Way, CommandError> {
+        let has_group = wanted.written.identity.iter().any(|name| name.starts_with(GROUP));
+        let others = [
+            ("--nodes", self.nodes.is_some()),
+            ("--query", self.query.is_some()),
+            ("--dm", self.method.is_some()),
+            ("--do", !self.options.is_empty()),
+            ("-I group:NAME", has_group),
+        ];
+        if let Some((other, _)) = others.iter().find(|(_, is_given)| *is_given) {
+            let problem = format!(
+                "cannot be combined with {other}, because both choose the source of nodes; to select fewer nodes, use a filter or --except"
+            );
+            return Err(CommandError::Option { option: FROM_JOB, problem });
+        }
+        let source = Some(Source::Job { name: name.to_owned(), nodes: Vec::new() });
+        Ok(Way { method: "job".to_owned(), source, revisit: Revisit::default(), begins_job: false })
     }
 
     /// Returns the way in which nodes are found. A list of nodes takes precedence over all other

@@ -195,7 +195,10 @@ impl CommandError {
     /// Returns the verdict.
     pub fn verdict(&self) -> Verdict {
         match self {
-            Self::Job(JobError::InUse { .. }) | Self::Unfinished => Verdict::Partial,
+            Self::Job(JobError::InUse { .. } | JobError::StillActing { .. }) | Self::Unfinished => {
+                Verdict::Partial
+            }
+            Self::Job(JobError::NoSuccess { .. }) => Verdict::Nobody,
             Self::Config(_)
             | Self::Job(_)
             | Self::Ddl(_)

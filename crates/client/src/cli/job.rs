@@ -1,5 +1,6 @@
 //! The options `--job` and `--except`: opens the job of a command, and chooses its nodes.
 
+mod first;
 mod lists;
 mod named;
 mod revisit;
@@ -20,6 +21,7 @@ pub(super) use search::{add_retried, add_search};
 pub(super) use selection::{selection, selection_of_command};
 pub(super) use sequence::{Chosen, Sequence, Steps};
 
+use self::first::FirstJob;
 use super::region;
 use super::{BatchArgs, CommandError};
 use crate::cli::session::Session;
@@ -30,6 +32,7 @@ use crate::job::{Access, Acting, Job, JobSettings, State, Work, has_chosen_name,
 use crate::text::some_nodes;
 
 pub(super) const EXCEPT: &str = "--except";
+pub(super) const FROM_JOB: &str = "--from-job";
 pub(super) const JOB: &str = "--job";
 pub(super) const STOP_AT: &str = "--stop-at";
 
@@ -55,12 +58,22 @@ pub(super) async fn open(
     access: Access,
     session: &mut Session<'_>,
 ) -> Result<OpenJob, CommandError> {
+    open_after(None, work, access, session).await
+}
+
+/// Does the same as [`open`], and lets the job take over the nodes of the job of `--from-job`.
+async fn open_after(
+    first: Option<&mut FirstJob>,
+    work: Work,
+    access: Access,
+    session: &mut Session<'_>,
+) -> Result<OpenJob, CommandError> {
     let Some(settings) = &session.client.job_settings.clone() else {
         return Ok(OpenJob { job: Job::unnamed(work), ..OpenJob::default() });
     };
     let exceptions = Exceptions::read(settings, session.console)?;
     exceptions.check_selections(&work)?;
-    let job = match (&settings.name, exceptions.stored) {
+    let mut job = match (&settings.name, exceptions.stored) {
         (Some(_), Some(path)) => {
             let problem =
                 format!("{} is a job's file, which cannot be combined with {JOB}", path.display());
@@ -79,6 +92,8 @@ pub(super) async fn open(
         }
         (None, None) => Job::unnamed(work),
     };
+    // Further nodes may reopen a finished job, and the user's lists must apply to them.
+    first.map_or(Ok(()), |first| first.hand_over(&mut job))?;
     session.dismissed_regions.clone_from(&job.progress().dismissed_regions);
     // A finished job keeps its time, and has no node to dismiss.
     if job.is_named() && job.progress().is_finished() {
@@ -170,6 +185,11 @@ pub(super) fn given_option(client: &Client) -> Option<&'static str> {
     let settings = client.job_settings.as_ref()?;
     let except = (!settings.except.is_empty()).then_some(EXCEPT);
     settings.name.as_ref().map(|_| JOB).or(except)
+}
+
+/// Returns the value of `--from-job`.
+pub(super) fn from_job(client: &Client) -> Option<&str> {
+    client.job_settings.as_ref()?.from_job.as_deref()
 }
 
 /// Removes the nodes that must not be asked from those that were found, and from those that were only

@@ -20,6 +20,7 @@ use rustix::io::{Errno, pread, read};
 use serde::de::IgnoredAny;
 use tokio::time::{Instant, sleep};
 
+use super::job::FROM_JOB;
 use super::{CommandError, DiscoveryArgs};
 use crate::console::Console;
 use crate::discovery::{ListKind, list_kind};
@@ -109,7 +110,15 @@ impl DiscoveryArgs {
                 Effect::Reads => Ok(()),
             };
         }
-        match meaning::of(look(console).await, filter, effect)? {
+        let meaning = meaning::of(look(console).await, filter, effect);
+        if environment.options.from_job.is_some() {
+            if matches!(meaning, Ok(Meaning::Doubtful | Meaning::Unrelated)) {
+                return Ok(());
+            }
+            let problem = "selects the nodes, so those on standard input would be ignored; add < /dev/null to accept that";
+            return Err(CommandError::Option { option: FROM_JOB, problem: problem.to_owned() });
+        }
+        match meaning? {
             Meaning::List => self.method = Some("stdin".to_owned()),
             Meaning::Doubtful => console.say(
                 "note: standard input does not narrow this request; add --nodes - to read the nodes from it, or < /dev/null to ignore it",

@@ -107,9 +107,7 @@ impl Reach {
     /// Removes the missed nodes whose names show that a search was not meant for them. `listed`
     /// contains the only nodes that count, if a list names them.
     pub(super) fn narrow(&mut self, filter: &Filter, listed: Option<&[Identity]>) {
-        let by_node = Filter { agent: Vec::new(), identity: Vec::new(), ..filter.clone() };
-        // A region's list can be searched for one agent.
-        self.has_conditions = !by_node.is_empty() || filter.agent.len() > 1;
+        self.has_conditions = crate::filter::has_conditions(filter);
         let Shortfall { missed, is_for_all, .. } = &mut self.shortfall;
         *is_for_all = listed.is_none() && Filter { agent: Vec::new(), ..filter.clone() }.is_empty();
         missed.retain_identities(&filter.identity);

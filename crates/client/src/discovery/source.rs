@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use antiphon_wire::{Cluster, Collective, Filter};
+use antiphon_wire::{Cluster, Collective, Filter, Identity};
 
 use super::inventory::{self, Validation};
 use super::{Discovered, DiscoveryError, ListFormat, external, literal, parse_list, puppetdb};
@@ -16,6 +16,8 @@ use crate::filter::literal_identities;
 pub(crate) enum Source {
     /// A list in a text.
     List { text: String, format: ListFormat, origin: PathBuf },
+    /// The nodes on which another job has succeeded. They are added when the command opens its own job.
+    Job { name: String, nodes: Vec<Identity> },
     /// One or more PuppetDBs.
     PuppetDb {
         /// The settings that name them.
@@ -58,6 +60,11 @@ impl Source {
         let Wanted { collective, agent, filter, written, .. } = wanted;
         match self {
             Self::List { text, format, origin } => Ok(parse_list(text, *format, origin)?),
+            Self::Job { nodes, .. } => {
+                let mut discovered = Discovered::default();
+                nodes.iter().for_each(|node| discovered.add(node.clone()));
+                Ok(discovered)
+            }
             Self::PuppetDb { sources, query: Some(query) } => {
                 Ok(puppetdb::ask_all(&sources.databases().await, query).await?)
             }
@@ -87,7 +94,7 @@ impl Source {
     /// Returns true if the source ignores the filter, so that the nodes must be asked too.
     pub(crate) fn ignores_filter(&self) -> bool {
         match self {
-            Self::List { .. } => true,
+            Self::List { .. } | Self::Job { .. } => true,
             Self::PuppetDb { query, .. } => query.is_some(),
             Self::External { .. } | Self::Inventory { .. } => false,
         }

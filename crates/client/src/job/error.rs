@@ -71,6 +71,20 @@ pub enum JobError {
         /// The time of its expiry, in RFC 3339 format.
         at: String,
     },
+    /// The job of `--from-job` may still make nodes run its action.
+    #[error("--from-job {name}: nothing was sent, because that job {reason}")]
+    StillActing {
+        /// The name of that job.
+        name: String,
+        /// The reason, for people.
+        reason: String,
+    },
+    /// The job of `--from-job` has no node to select.
+    #[error("--from-job {name}: that job has not succeeded on any node, so nothing was sent")]
+    NoSuccess {
+        /// The name of that job.
+        name: String,
+    },
     /// No job has this name.
     #[error("there is no job {name}; to list the jobs: antiphon jobs")]
     Unknown {

@@ -153,6 +153,13 @@ impl Drop for JobFile {
     }
 }
 
+/// Reads a file that no command is using. Others may read it at the same time.
+pub(super) fn read_unused(path: &Path) -> Result<Content, JobError> {
+    let guard = JobFile::open_unread(path, Access::Read)?;
+    guard.file.try_lock_shared().map_err(|error| lock_error(error, path))?;
+    JobFile::open(path, Access::Read).map(|(_, content)| content)
+}
+
 /// Returns true if a file begins like that of a job.
 pub(super) fn has_magic(path: &Path) -> bool {
     let mut start = [0; MAGIC.len()];
@@ -197,10 +204,14 @@ fn draft(
 }
 
 fn lock(file: &File, path: &Path) -> Result<(), JobError> {
-    file.try_lock().map_err(|error| match error {
+    file.try_lock().map_err(|error| lock_error(error, path))
+}
+
+fn lock_error(error: TryLockError, path: &Path) -> JobError {
+    match error {
         TryLockError::WouldBlock => JobError::InUse { path: path.to_owned() },
         TryLockError::Error(source) => failed("lock", path)(source),
-    })
+    }
 }
 
 fn check_size(bytes: u64) -> Result<(), JobError> {

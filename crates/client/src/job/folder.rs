@@ -59,6 +59,11 @@ impl Folder {
         opened.map(|(_, content)| content).map_err(|error| or_unknown(error, name))
     }
 
+    /// Reads a job, unless a command is using it.
+    pub(crate) fn read_unused(&self, name: &JobName) -> Result<Content, JobError> {
+        file::read_unused(&self.path(name)).map_err(|error| or_unknown(error, name))
+    }
+
     pub(crate) fn forget(&self, name: &JobName) -> Result<(), JobError> {
         JobFile::remove_unused(&self.path(name)).map_err(|error| or_unknown(error, name))
     }

@@ -20,6 +20,9 @@ struct Node {
     state: State,
     /// The fate of its latest request. The state no longer shows that after a retry or a dismissal.
     past: Past,
+    /// True if it was retried although an earlier request may have changed it. A later failure does not
+    /// disprove that: a second `puppet disable` fails because the first one has worked.
+    has_earlier_change: bool,
 }
 
 /// The fate of the latest request to a node.
@@ -48,14 +51,17 @@ impl Nodes {
                 before.map_or(Past::NeverAsked, |node| node.past)
             }
         };
-        self.nodes.insert(name.clone(), Node { state, past });
+        let has_earlier_change =
+            state != State::Done && before.is_some_and(|node| node.has_earlier_change);
+        self.nodes.insert(name.clone(), Node { state, past, has_earlier_change });
         *self.counts.entry(state).or_default() += 1;
     }
 
     /// Lets a node that was asked count as missed again.
     pub(super) fn retry(&mut self, name: &Identity) {
-        if let Some(node) = self.nodes.get_mut(name).filter(|node| node.state == State::Silent) {
-            node.past = Past::Unanswered;
+        let (past, has_earlier_change) = (self.past(name), self.may_have_changed(name));
+        if let Some(node) = self.nodes.get_mut(name) {
+            *node = Node { past, has_earlier_change, ..*node };
         }
         self.set(name, State::Missed);
     }
@@ -79,6 +85,12 @@ impl Nodes {
             Some(Node { state: State::Silent, .. }) => Past::Unanswered,
             Some(node) => node.past,
         }
+    }
+
+    /// Returns true if some request may have changed a node, although the node has not succeeded.
+    pub(super) fn may_have_changed(&self, name: &Identity) -> bool {
+        matches!(self.past(name), Past::Unanswered | Past::Partial)
+            || self.nodes.get(name).is_some_and(|node| node.has_earlier_change)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Identity, State)> {

@@ -29,12 +29,16 @@ pub(crate) struct JobSettings {
     pub(crate) except: Vec<PathBuf>,
     /// The value of `--job`.
     pub(crate) name: Option<String>,
+    /// The value of `--from-job`.
+    pub(crate) from_job: Option<String>,
     /// The value of `--expires`.
     lifetime: Option<Duration>,
     /// The value of `--stop-at`.
     pub(crate) stop_at: Option<String>,
     /// The words of the command line after the program's name. Empty if they are not known.
     pub(crate) arguments: Vec<String>,
+    /// The environment, in which the runs of playbooks are found.
+    pub(crate) environment: Environment,
     /// `None` without a home directory.
     folder: Option<Folder>,
     user: User,
@@ -56,9 +60,11 @@ impl JobSettings {
         Self {
             except: environment.except.clone(),
             name: environment.job.clone(),
+            from_job: environment.options.from_job.clone(),
             lifetime: environment.job_expires,
             stop_at: environment.stop_at.clone(),
             arguments: environment.arguments().to_vec(),
+            environment: environment.clone(),
             folder: Folder::of(environment).ok(),
             user: User::of(environment),
         }

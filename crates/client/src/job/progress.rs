@@ -12,6 +12,7 @@ use antiphon_wire::Identity;
 pub(crate) use search::Search;
 pub(crate) use upgrade::UNDONE_MESSAGE;
 
+use super::inheritance::Inheritance;
 use super::labels::Labels;
 use super::nodes::{Nodes, Past};
 use super::record::{Hold, Names, NeededList, Record};
@@ -27,6 +28,7 @@ pub(crate) struct Progress {
     pub(crate) unchecked: BTreeSet<Identity>,
     /// Limit: the size of the job's file.
     pub(crate) needed_lists: Vec<NeededList>,
+    pub(crate) inheritance: Option<Inheritance>,
     /// The reasons why nodes have failed or could not be asked, and the steps that passed nodes have got.
     pub(crate) messages: Labels,
     /// The ids of the tasks that have failed, or whose results are not known.
@@ -100,6 +102,10 @@ impl Progress {
                 }
             }
             Record::NeededLists(lists) => self.needed_lists.clone_from(lists),
+            Record::Inherited { origin, nodes: Names(nodes) } => {
+                let empty = || Inheritance { origin: origin.clone(), nodes: BTreeSet::new() };
+                self.inheritance.get_or_insert_with(empty).nodes.extend(nodes.iter().cloned());
+            }
             Record::Message(label) => self.messages.set(label, is_known),
             Record::Task(label) => self.tasks.set(label, is_known),
             Record::Located(label) => self.regions.set(label, is_known),
@@ -162,6 +168,7 @@ impl Progress {
         if !self.needed_lists.is_empty() {
             records.push(Record::NeededLists(self.needed_lists.clone()));
         }
+        records.extend(self.inheritance.as_ref().map(Inheritance::record));
         records.extend(self.messages.to_labels().map(Record::Message));
         records.extend(self.tasks.to_labels().map(Record::Task));
         records.extend(self.regions.to_labels().map(Record::Located));
@@ -225,19 +232,17 @@ impl Progress {
     }
 
     /// Returns the nodes on which the job has succeeded, and has left no step to undo.
-    #[allow(dead_code, reason = "for --from-job")]
     pub(crate) fn succeeded(&self) -> impl Iterator<Item = &Identity> {
         self.in_state(State::Done).filter(|node| !self.undos.contains(node))
     }
 
     /// Returns the nodes that the job may have changed without succeeding: those that are silent, running,
     /// passed or not undone, even if they were retried or dismissed since.
-    #[allow(dead_code, reason = "for --from-job")]
     pub(crate) fn may_have_changed(&self) -> impl Iterator<Item = &Identity> {
-        self.nodes.iter().map(|(node, _)| node).filter(|node| {
-            matches!(self.nodes.past(node), Past::Unanswered | Past::Partial)
-                || self.undos.contains(node)
-        })
+        self.nodes
+            .iter()
+            .map(|(node, _)| node)
+            .filter(|node| self.nodes.may_have_changed(node) || self.undos.contains(node))
     }
 
     /// Returns the nodes that have a step left to undo, whatever their state.

@@ -7,6 +7,7 @@ use antiphon_wire::Identity;
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::inheritance::Origin;
 use super::scope::Gap;
 use super::state::{NodeCounts, Reason, State};
 use super::undos::NotUndone;
@@ -43,6 +44,11 @@ pub(super) enum Record {
     Checked(Names),
     /// The lists that later runs may need again. They replace those of earlier records.
     NeededLists(Vec<NeededList>),
+    /// Further nodes on which the job of `--from-job` has succeeded.
+    Inherited {
+        origin: Origin,
+        nodes: Names,
+    },
     /// The reason why nodes have failed or could not be asked, or the steps that they have passed. It is untrusted text.
     Message(Label),
     /// The id of the task that silent, running or failed nodes have got.
@@ -156,6 +162,7 @@ impl Record {
             | Self::Unchecked(_)
             | Self::Checked(_)
             | Self::NeededLists(_)
+            | Self::Inherited { .. }
             | Self::Message(_)
             | Self::Task(_)
             | Self::Located(_)

@@ -47,12 +47,8 @@ pub(crate) enum Relation {
 impl Selection {
     /// Compares the selection of a command with this one.
     pub(crate) fn compare(&self, given: &Self) -> Relation {
-        let brokers = |selection: &Self| names(&selection.fabric.brokers);
-        if self.fabric.ca.is_disjoint(&given.fabric.ca) {
-            return Relation::Wider(format!(
-                "it belongs to the fabric of {}, which has a different CA",
-                brokers(self)
-            ));
+        if let Some(difference) = self.other_ca(given) {
+            return Relation::Wider(difference);
         }
         let selects = format!("it selects {}, not {}", self.describe(), given.describe());
         let keeps_all = self.collective == given.collective
@@ -64,16 +60,28 @@ impl Selection {
             Relation::Wider(selects)
         } else if *self != (Self { fabric: self.fabric.clone(), ..given.clone() }) {
             Relation::Compatible(selects)
-        } else if self.fabric.brokers.is_disjoint(&given.fabric.brokers) {
-            // This is another region, or another fabric with the same CA.
-            Relation::Compatible(format!(
-                "it began on {}, not on {}",
-                brokers(self),
-                brokers(given)
-            ))
         } else {
-            Relation::Same
+            self.other_brokers(given).map_or(Relation::Same, Relation::Compatible)
         }
+    }
+
+    /// Returns the reason why a command may be connected to another fabric than this selection.
+    pub(crate) fn other_fabric(&self, given: &Self) -> Option<String> {
+        self.other_ca(given).or_else(|| self.other_brokers(given))
+    }
+
+    fn other_ca(&self, given: &Self) -> Option<String> {
+        let brokers = names(&self.fabric.brokers);
+        (self.fabric.ca.is_disjoint(&given.fabric.ca))
+            .then(|| format!("it belongs to the fabric of {brokers}, which has a different CA"))
+    }
+
+    /// Returns the difference if the command uses another region, or another fabric with the same CA.
+    fn other_brokers(&self, given: &Self) -> Option<String> {
+        let (stored, given) = (&self.fabric.brokers, &given.fabric.brokers);
+        stored
+            .is_disjoint(given)
+            .then(|| format!("it began on {}, not on {}", names(stored), names(given)))
     }
 
     /// Returns the selection as options, for people.

@@ -12,6 +12,7 @@ mod named;
 mod observing;
 mod regions;
 mod returning;
+mod reversing;
 mod slips;
 mod slow;
 mod spared;
@@ -25,9 +26,10 @@ use std::time::Duration;
 
 use antiphon_broker::MemoryBroker;
 use antiphon_client::config::Profile;
-use antiphon_client::{Client, Environment, one_line};
+use antiphon_client::{Client, Environment, Options, add_options, one_line};
 use antiphon_reach::Absence;
 use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind, RegionReport, Unasked};
+use clap::Command;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::time::timeout;
@@ -210,6 +212,12 @@ impl Site {
         environment
     }
 
+    fn environment_from_job(&self, name: &str) -> Environment {
+        let matches =
+            add_options(Command::new("req")).get_matches_from(["req", "--from-job", name]);
+        self.environment(&[]).with_options(Options::read(&matches))
+    }
+
     async fn client(&self, except: &[&str]) -> Client {
         self.client_with(config().into(), &self.environment(except)).await
     }
@@ -230,7 +238,9 @@ impl Site {
             let index = words.iter().position(|word| *word == option)?;
             words.drain(index..index + 2).next_back().map(str::to_owned)
         };
-        let mut environment = self.environment(except);
+        let mut environment = take("--from-job")
+            .map_or_else(|| self.environment(&[]), |name| self.environment_from_job(&name));
+        environment.except = except.iter().map(Into::into).collect();
         environment.job = take("--job");
         environment.stop_at = take("--stop-at");
         environment.job_expires =

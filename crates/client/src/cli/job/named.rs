@@ -102,7 +102,7 @@ fn advice_after_refusal(
 
 /// Returns a command line that has the job's file instead of its name. Returns `None` if the arguments
 /// have no `--job`.
-fn with_file(arguments: &[String], file: &Path) -> Option<String> {
+pub(super) fn with_file(arguments: &[String], file: &Path) -> Option<String> {
     let name_of = |word: &str| word.split('=').next().unwrap_or(word).to_owned();
     let has = |option: &str| arguments.iter().any(|word| name_of(word) == option);
     let mut line = vec!["antiphon".to_owned()];

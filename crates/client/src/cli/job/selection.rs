@@ -66,6 +66,8 @@ pub(in crate::cli) async fn selection_of_command(
             let digest = digest(command.iter().chain(options).map(String::as_str));
             selection.conditions.insert(format!("--dm {} ({digest})", way.method));
         }
+        // The names do not count, because that job may gain nodes, or be forgotten.
+        Some(Source::Job { name, .. }) => selection.list = Some(format!("the nodes of job {name}")),
         // The names count, because a list may come from a pipe, in any order.
         Some(list @ Source::List { .. }) => {
             let mut nodes = list.find(wanted).await?.nodes;

@@ -4,12 +4,13 @@ use antiphon_errors::Exit;
 use antiphon_playbook::Count;
 use antiphon_wire::Identity;
 
+use super::first::FirstJob;
 use super::search::select;
-use super::{begin, open, store};
+use super::{begin, open_after, store};
 use crate::cli::discovery::{Found, Way};
 use crate::cli::session::Session;
 use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
-use crate::discovery::Wanted;
+use crate::discovery::{Source, Wanted};
 use crate::job::{Access, Acting, Job, Work};
 use crate::limit::Limit;
 use crate::outcome::{Offer, Run};
@@ -69,9 +70,14 @@ impl Sequence<'_> {
         steps: &impl Steps,
         session: &mut Session<'_>,
     ) -> Result<Exit, CommandError> {
-        let Self { work, way, wanted, discovery, batch, limit, stop_at, acting, is_harmless } =
+        let Self { work, mut way, wanted, discovery, batch, limit, stop_at, acting, is_harmless } =
             self;
-        let mut open = open(work, Access::Append, session).await?;
+        let mut first = Box::pin(FirstJob::read(&work, wanted, session)).await?;
+        let mut open = open_after(first.as_mut(), work, Access::Append, session).await?;
+        if let (Some(first), Some(Source::Job { nodes, .. })) = (&mut first, &mut way.source) {
+            *nodes = first.take_selected();
+        }
+        let warning = first.map(|first| first.warning(&open.job)).unwrap_or_default();
         Box::pin(steps.catch_up(&mut open.job, session)).await?;
         open.job.set_stop_at(stop_at);
 
@@ -80,7 +86,9 @@ impl Sequence<'_> {
             let way = discovery.for_job(way, &open.job, session.client, wanted).await?;
             chosen = Box::pin(steps.find(way, session)).await?;
             let purpose = discovery.purpose(session.client, wanted);
-            select(&mut open, &mut chosen.found, &mut chosen.absent, purpose, session).await?;
+            select(&mut open, &mut chosen.found, &mut chosen.absent, purpose, session)
+                .await
+                .inspect_err(|_| warning.iter().for_each(|line| session.console.say(line)))?;
         }
         let mut job = open.job;
         let pick = batch.pick(session.client.config.limit_random);
@@ -103,6 +111,7 @@ impl Sequence<'_> {
         let result = Box::pin(steps.act(&mut chosen, session)).await;
         let job = std::mem::take(&mut session.client.job);
 
+        warning.iter().for_each(|line| session.console.say(line));
         let run = Run { offer: offer(limit, has_gap || job.has_unasked()), is_playbook: false };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)
     }

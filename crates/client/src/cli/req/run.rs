@@ -155,7 +155,8 @@ impl ReqArgs {
         let mut given =
             job::given_option(client).into_iter().chain(has_stop_at.then_some(job::STOP_AT));
         let (option, problem) = if plan.is_for_any_node() {
-            (given.next(), format!("{} is a service, which any node may answer", self.agent))
+            let option = given.next().or(job::from_job(client).map(|_| job::FROM_JOB));
+            (option, format!("{} is a service, which any node may answer", self.agent))
         } else if self.reply_to.is_some() {
             let problem = "with --reply-to, the command cannot know which nodes have acted";
             (given.find(|option| *option != job::EXCEPT), problem.to_owned())

@@ -1,7 +1,5 @@
 //! A job shows why it cannot end, a person retries or dismisses its nodes, and none vanishes.
 
-use std::fs;
-
 use serde_json::json;
 
 use super::{Site, assert_ends, assert_refused};

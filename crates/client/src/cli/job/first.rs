@@ -1,0 +1,167 @@
+//! The option `--from-job`: reads the first job, whose successful nodes a second one selects.
+
+mod settled;
+mod unselected;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use antiphon_wire::Identity;
+use tokio::time::{Instant, sleep};
+
+use self::unselected::Unselected;
+use super::{FROM_JOB, JOB};
+use crate::cli::CommandError;
+use crate::cli::playbook::review_content;
+use crate::cli::session::Session;
+use crate::discovery::Wanted;
+use crate::filter::{has_conditions, matcher_for};
+use crate::job::{
+    Content, Folder, Inheritance, Job, JobError, JobName, JobSettings, Origin, State, Work,
+    stored_origin,
+};
+
+/// The time to wait for the first job's lock. If cron starts both jobs in the same minute, the first
+/// holds it for a moment, even if it is finished.
+const LOCK_PATIENCE: Duration = Duration::from_secs(2);
+const LOCK_PAUSE: Duration = Duration::from_millis(50);
+
+/// The job of `--from-job`.
+pub(super) struct FirstJob {
+    origin: Origin,
+    /// The nodes on which it has succeeded, as far as their names match the filter. After
+    /// [`Self::hand_over`], also those that earlier runs have taken over.
+    selected: Vec<Identity>,
+    /// The state in which the second job waits for a node.
+    waiting: State,
+    unselected: Unselected,
+}
+
+impl FirstJob {
+    /// Reads the job, if the command has the option. Fails if its action could still follow this one.
+    /// This comes before the second job is created, so that a refusal leaves no job behind.
+    pub(super) async fn read(
+        work: &Work,
+        wanted: &Wanted,
+        session: &mut Session<'_>,
+    ) -> Result<Option<Self>, CommandError> {
+        let Some(settings) = &session.client.job_settings.clone() else { return Ok(None) };
+        let Some(name) = &settings.from_job else { return Ok(None) };
+        if settings.name.as_ref() == Some(name) {
+            return Err(refusal(format!("{JOB} has the same name; the second job needs its own")));
+        }
+        let name: JobName = name.parse()?;
+        let (origin, content) = find(&name, settings, session).await?;
+        let mut first = Self {
+            origin,
+            selected: Vec::new(),
+            waiting: if has_conditions(&wanted.filter) { State::Absent } else { State::Missed },
+            unselected: Unselected::new(&name, work, settings),
+        };
+        let Some(mut content) = content else { return Ok(Some(first)) };
+        review_content(&mut content, &settings.environment);
+        check_fabric(&name, &content, work, session)?;
+        settled::check(&name, &content, &settings.environment, session.console)?;
+
+        let progress = &content.progress;
+        let may_match = matcher_for(&wanted.filter.identity);
+        let is_wanted = |node: &&Identity| may_match(node.as_str());
+        first.selected = progress.succeeded().filter(is_wanted).cloned().collect();
+        first.unselected.nodes = progress.may_have_changed().filter(is_wanted).cloned().collect();
+        if progress.succeeded().next().is_none() {
+            first.warning(&Job::default()).iter().for_each(|line| session.console.say(line));
+            return Err(JobError::NoSuccess { name: name.to_string() }.into());
+        }
+        Ok(Some(first))
+    }
+
+    /// Stores the nodes in the second job, which then no longer depends on the first.
+    pub(super) fn hand_over(&mut self, second: &mut Job) -> Result<(), JobError> {
+        let nodes = BTreeSet::from_iter(self.take_selected());
+        self.selected =
+            second.inherit(Inheritance { origin: self.origin.clone(), nodes }, self.waiting)?;
+        let selected: BTreeSet<_> = self.selected.iter().collect();
+        self.unselected.nodes.retain(|node| !selected.contains(node));
+        Ok(())
+    }
+
+    pub(super) fn take_selected(&mut self) -> Vec<Identity> {
+        std::mem::take(&mut self.selected)
+    }
+
+    /// Returns the lines about the nodes that the first job may have changed, and the second lacks.
+    pub(super) fn warning(&self, second: &Job) -> Vec<String> {
+        self.unselected.lines(second)
+    }
+}
+
+/// Returns the first job with its content. The content is `None` if the job is gone, and the second one
+/// has stored its nodes.
+async fn find(
+    name: &JobName,
+    settings: &JobSettings,
+    session: &mut Session<'_>,
+) -> Result<(Origin, Option<Content>), CommandError> {
+    let earlier = stored_origin(settings).filter(|origin| origin.name == name.to_string());
+    let folder = settings.folder()?;
+    let content = match (folder.read(name), &earlier) {
+        (Err(JobError::Unknown { .. }), Some(earlier)) => return Ok((earlier.clone(), None)),
+        (content, _) => content?,
+    };
+    let begun_ms = content.header.definition().map(|definition| definition.begun_ms);
+    let origin = Origin { name: name.to_string(), begun_ms };
+    match earlier {
+        // Otherwise a cron entry that was left behind would reverse next month's freeze too.
+        Some(earlier) if earlier != origin => {
+            session.console.warn(&format!(
+                "job {name} was forgotten and created again; this command keeps the nodes of the earlier one, so give {JOB} a new name to select the present nodes"
+            ));
+            Ok((earlier, None))
+        }
+        Some(earlier) if content.progress.is_shrunk() => Ok((earlier, None)),
+        None if content.progress.is_shrunk() => Err(refusal(format!(
+            "an earlier release removed the names of the nodes of job {name} after it had expired; select the nodes with a filter or --nodes"
+        ))),
+        Some(_) | None => Ok((origin, Some(read_when_idle(name, folder).await?))),
+    }
+}
+
+/// Reads a job at a moment at which no command runs it.
+async fn read_when_idle(name: &JobName, folder: &Folder) -> Result<Content, JobError> {
+    let deadline = Instant::now() + LOCK_PATIENCE;
+    loop {
+        match folder.read_unused(name) {
+            Err(JobError::InUse { .. }) if Instant::now() < deadline => sleep(LOCK_PAUSE).await,
+            Err(JobError::InUse { .. }) => {
+                let reason = "is running; try again when its command has ended".to_owned();
+                return Err(JobError::StillActing { name: name.to_string(), reason });
+            }
+            result => return result,
+        }
+    }
+}
+
+/// Checks that the first job ran in this fabric, because another one may have nodes with the same names.
+fn check_fabric(
+    name: &JobName,
+    content: &Content,
+    work: &Work,
+    session: &mut Session<'_>,
+) -> Result<(), CommandError> {
+    let Some(definition) = content.header.definition() else {
+        session.console.warn(&format!(
+            "job {name} was created by 0.5.0, which did not store its fabric; check that this is the same one"
+        ));
+        return Ok(());
+    };
+    let Some(difference) = definition.selection.other_fabric(&work.selection) else {
+        return Ok(());
+    };
+    Err(refusal(format!(
+        "job {name} may belong to another fabric: {difference}; use the configuration that created it, or list its nodes for --nodes"
+    )))
+}
+
+fn refusal(problem: String) -> CommandError {
+    CommandError::Option { option: FROM_JOB, problem }
+}
