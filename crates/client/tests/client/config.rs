@@ -144,7 +144,7 @@ fn the_certificate_s_name_follows_choria_s_rules() {
 /// Returns the certificate's name for Alice in Debian's cron, which does not set `USER`.
 fn name_in_cron(files: &Files, settings: &str) -> String {
     let text = format!(
-        "identity = shell1.example.net\nplugin.choria.middleware_hosts = a.example.net\n{settings}"
+        "identity = shell1.example.net\nplugin.choria.middleware_hosts = a.example.net:4222\n{settings}"
     );
     let source = Source::File(files.write("client.conf", &text));
     let cron = environment(&[("USER", ""), ("LOGNAME", "alice")]);

@@ -29,7 +29,7 @@ use antiphon_client::config::Profile;
 use antiphon_client::{Client, Environment, Options, add_options, one_line};
 use antiphon_reach::Absence;
 use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind, RegionReport, Unasked};
-use clap::Command;
+use clap::CommandFactory as _;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::time::timeout;
@@ -39,7 +39,7 @@ use crate::evidence::{Lists, gateway, gateway_with_lists};
 use crate::machines::{self, machine};
 use crate::nodes::{failing, silent};
 use crate::support::{
-    Ended, Log, Script, client, config, good, memory, node, run, run_in, run_with,
+    Command, Ended, Log, Script, client, config, good, memory, node, run, run_in, run_with,
 };
 
 const JOB: &str = "req puppet disable message=hush";
@@ -213,8 +213,8 @@ impl Site {
     }
 
     fn environment_from_job(&self, name: &str) -> Environment {
-        let matches =
-            add_options(Command::new("req")).get_matches_from(["req", "--from-job", name]);
+        let parser = Command::command().mut_subcommands(add_options);
+        let matches = parser.try_get_matches_from(["req", "a", "b", "--from-job", name]).unwrap();
         self.environment(&[]).with_options(Options::read(&matches))
     }
 
