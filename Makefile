@@ -7,8 +7,9 @@ CARGO ?= cargo
 TEST_FLAGS ?=
 # The number of tests that run at a time. Tests with real servers mostly wait, on few cores too.
 TEST_THREADS ?= 4
-# The time after which a test program is ended, so that a test that hangs fails.
-TEST_LIMIT ?= 20m
+# The time after which a test program is ended, so that a test that hangs fails. It includes the time
+# for which tests wait while another has the machine to itself.
+TEST_LIMIT ?= 28m
 # The cargo profile of `build` and of the tests that start its program. `test` optimises core and simulator.
 # `dev` reuses what `make test` has compiled, but is too slow under load: test-real then omits its long tests.
 TEST_PROFILE ?= test
@@ -82,7 +83,7 @@ quick-programs:
 	$(TEST) --profile dev --quiet $(QUICK_PROGRAMS) $(TEST_FLAGS) -- --skip real:: --skip slow::
 
 test-manual: ## test: Check the manual: its links, commands, configurations and generated pages
-	$(TEST) --profile dev --test cli $(TEST_FLAGS) -- manual::
+	$(TEST) --profile dev --lib --test cli $(TEST_FLAGS) -- manual::
 
 test-node-memory: ## test: Check the memory that a gateway's node list needs for each node
 	$(TEST) --profile dev --quiet --lib $(TEST_FLAGS) -- --ignored --nocapture tests::each_node_takes_little_memory

@@ -64,7 +64,7 @@ test-vault: program ## test: Test certificates from a real Vault (OPENBAO=PROGRA
 # The tests need a quarter of an hour in real time. They run in parallel.
 soak-vault: program ## test: Renew certificates from a real Vault for 15 minutes, 10 of them sealed
 	$(WITH_NATS) && VAULT="$$(.ci/vault)" && export VAULT \
-	  && $(CARGO_TEST) --workspace --test vault -- --ignored --nocapture lasting::
+	  && $(CARGO_TEST) --workspace --test vault -- --ignored --nocapture lasting:: --test-threads 3
 
 # It installs PuppetDB with 150 packages.
 test-puppetdb: program ## test: Test `antiphon find` with a real PuppetDB, which it installs from Debian (root)

@@ -4,8 +4,11 @@ use std::{fs, num::NonZero, path::Path, thread};
 
 use tempfile::TempDir;
 
+/// The number of lines that are printed from the end of each log.
+const LOG_LINES: usize = 5;
+
 /// A temporary folder. If it is dropped during a panic, it stays, and records the machine's load in
-/// `load.txt`. Both are printed.
+/// `load.txt`. Its path, the load and the end of each log are printed.
 pub struct Folder(TempDir);
 
 impl Folder {
@@ -35,6 +38,22 @@ impl Drop for Folder {
         eprintln!("The logs and files of this test are kept in {}\n{load}", self.path().display());
         if let Err(error) = fs::write(self.path().join("load.txt"), load) {
             eprintln!("cannot write load.txt: {error}");
+        }
+        print_log_ends(self.path());
+    }
+}
+
+/// Prints the last lines of each log in a folder, because a CI runner's files are gone after its run.
+fn print_log_ends(folder: &Path) {
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let path = entry.path();
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            print_log_ends(&path);
+        } else if path.extension().is_some_and(|extension| extension == "log") {
+            let log = fs::read_to_string(&path).unwrap_or_default();
+            let lines = log.lines().skip(log.lines().count().saturating_sub(LOG_LINES));
+            eprintln!("--- {}", path.display());
+            lines.for_each(|line| eprintln!("{line}"));
         }
     }
 }

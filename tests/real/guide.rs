@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, fs, process::Stdio, time::Duration};
 
 use antiphon_lab::{nats, ports};
-use antiphon_tests::{Fabric, MACHINE, program, workspace_root};
+use antiphon_tests::{Fabric, Folder, MACHINE, program, workspace_root};
 use tokio::{process::Command, time::timeout};
 
 /// The pages with commands for a healthy fabric.
@@ -66,7 +66,7 @@ mod smoke {
     #[tokio::test]
     async fn the_guide_ends_with_a_ping_that_two_regions_answer() {
         let _turn = MACHINE.share().await;
-        let folder = tempfile::tempdir().unwrap();
+        let folder = Folder::create();
         // The port of the gateway's HTTP server is that of its links plus 2.
         let [broker, monitor] = [(); 2].map(|()| ports::free().unwrap());
         let link = links_and_http();

@@ -5,7 +5,7 @@ use std::process::Output;
 use std::time::Duration;
 
 use antiphon_lab::{Manifest, cli::status, wait};
-use antiphon_tests::{MACHINE, program};
+use antiphon_tests::{Folder, MACHINE, program, workspace_root};
 use tokio::process::Command;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -33,14 +33,12 @@ fn without_times(line: &str) -> Vec<&str> {
 #[tokio::test]
 async fn demo_prints_the_output_in_the_readme_and_stores_nothing_for_the_user() {
     let _turn = MACHINE.share().await;
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::create();
 
     let shown = text(&run(home.path(), "lab demo").await, 0);
 
     assert_eq!(shown.matches("\n$ antiphon req puppet disable --job freeze-0107\n").count(), 2);
-    let readme =
-        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../README.md"));
-    let readme = readme.unwrap();
+    let readme = std::fs::read_to_string(workspace_root().join("README.md")).unwrap();
     let blocks = readme.split("```console\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let quoted: Vec<_> =
         blocks.flat_map(str::lines).filter(|line| !["", "…"].contains(line)).collect();
@@ -67,7 +65,7 @@ impl Drop for Running<'_> {
 #[tokio::test]
 async fn job_is_finished_after_lab_up_has_restarted_a_gateway_and_a_node() {
     let _turn = MACHINE.share().await;
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::create();
     let (home, dir) = (folder.path(), folder.path().display());
     let _lab = Running(home);
     text(&run(home, &format!("lab up --dir {dir} --regions 2 --gateways 1 --nodes 3")).await, 0);

@@ -9,7 +9,7 @@ mod site;
 use std::{collections::BTreeMap, fs, time::Duration};
 
 use antiphon_lab::{pki::Profile, wait};
-use antiphon_tests::{Caller, MACHINE, Peer, assert_no_crash, run};
+use antiphon_tests::{Caller, Folder, MACHINE, Peer, assert_no_crash, run};
 use antiphon_wire::Transport;
 use tokio::time::Instant;
 
@@ -229,8 +229,9 @@ async fn a_lab_gains_and_loses_a_region() {
         assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap()
     };
+    let _turn = MACHINE.share().await;
     for cas in ["", " --own-cas"] {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = Folder::create();
         let lab = Running(folder.path().display().to_string());
         let (dir, size) = (&lab.0, "--gateways 1 --nodes 1");
         succeed(format!("lab up --dir {dir} --regions 2 {size}{cas}")).await;

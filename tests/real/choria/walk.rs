@@ -12,8 +12,7 @@ use std::{
 };
 
 use antiphon_lab::{http, ports, process::Process, wait};
-use antiphon_tests::{program, workspace_root};
-use tempfile::TempDir;
+use antiphon_tests::{Folder, MACHINE, program, workspace_root};
 use tokio::process::Command;
 
 use super::PATIENCE;
@@ -54,7 +53,7 @@ struct Walk {
     brokers: BTreeMap<&'static str, [u16; 2]>,
     /// The port for links of each gateway.
     links: BTreeMap<&'static str, u16>,
-    folder: TempDir,
+    folder: Folder,
 }
 
 impl Walk {
@@ -66,7 +65,7 @@ impl Walk {
                 .map(|region| (region, [(); 2].map(|()| ports::free().unwrap())))
                 .into(),
             links: GATEWAYS.map(|gateway| (gateway, links_and_http())).into(),
-            folder: tempfile::tempdir().unwrap(),
+            folder: Folder::create(),
         };
         for region in REGIONS {
             let hosts = format!("{{{region}-1,{region}-2,web.{region}}}.example.net");
@@ -214,6 +213,7 @@ fn answered(output: &str) -> Vec<&str> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Choria's commands: make test-choria"]
 async fn walk_leads_from_observing_to_a_ping_across_two_regions() {
+    let _turn = MACHINE.share().await;
     let mut walk = Walk::with_choria().await;
     for region in REGIONS {
         walk.follow(region, "certificates").await;

@@ -86,10 +86,11 @@ GATE = [
     Step("soak-real", Kind.NEEDS_QUIET, WORKSPACE, RUST_FABRIC),
     Step("test-buckets", Kind.NEEDS_QUIET, WORKSPACE | {Area.SIM_TESTS}, (*RUST_FABRIC, SIMULATIONS)),
     Step("test-choria-cluster", Kind.NEEDS_QUIET, MACHINES | {Area.CHORIA}, (PACKAGE_PROGRAM, CHORIA), packs=True),
+    Step("test-choria", Kind.NEEDS_QUIET, WORKSPACE | MACHINES | {Area.CHORIA}, (*RUST_FABRIC, CHORIA), packs=True),
+    Step("soak-vault", Kind.NEEDS_QUIET, {Area.VAULT, Area.HARNESS}, RUST_FABRIC),
     # These two link the program again before they run it, so they cannot wait beside others.
     Step("test-rpm", Kind.NEEDS_QUIET, MACHINES, FABRIC, packs=True),
     Step("test-image", Kind.NEEDS_QUIET, MACHINES, FABRIC, packs=True),
-    Step("test-choria", Kind.WAITS, WORKSPACE | MACHINES | {Area.CHORIA}, (*RUST_FABRIC, CHORIA), packs=True),
     Step("test-package", Kind.WAITS, MACHINES, FABRIC, packs=True),
     Step("test-puppet", Kind.WAITS, MACHINES | {Area.PUPPET}, FABRIC, packs=True),
     Step("test-puppetdb", Kind.WAITS, {Area.PUPPETDB}, (PACKAGE_PROGRAM,), packs=True),
@@ -97,7 +98,6 @@ GATE = [
     Step("test-deploy", Kind.WAITS, CHART, FABRIC, packs=True),
     Step("test-chart-site", Kind.WAITS, CHART | {Area.CHORIA}, (PACKAGE_PROGRAM, CHORIA), packs=True),
     # The longest come first, so that none of them is left to run alone at the end.
-    Step("soak-vault", Kind.WAITS, {Area.VAULT, Area.HARNESS}, RUST_FABRIC),
     Step("test-chaos", Kind.WAITS, {Area.CHAOS, Area.NETWORK}, FABRIC),
     Step("test-causes", Kind.WAITS, WORKSPACE, RUST_FABRIC),
     Step("test-network", Kind.WAITS, {Area.NETWORK}, FABRIC),
