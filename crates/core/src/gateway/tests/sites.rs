@@ -409,8 +409,12 @@ fn site_that_returns_during_a_search_is_still_away_for_it() {
 #[test]
 fn discovery_waits_for_a_site_that_has_a_link_but_no_route_yet() {
     let mut bench = hub_without_its_site();
-    // Its adverts expire meanwhile.
-    bench.wait(HOUR / 2);
+    // Its adverts would give a route at once. They begin to expire only at the tick that releases them.
+    for _ in 0..10 {
+        bench.wait(60);
+    }
+    assert_eq!(bench.gateway.adverts.database().gateways_of(&region("us")).count(), 0);
+    assert!(bench.gateway.is_away(&region("us")));
 
     bench.greet("us-1", "us", Vec::new());
 
