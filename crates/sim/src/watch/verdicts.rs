@@ -69,8 +69,8 @@ pub(crate) struct Verdicts {
     met: BTreeMap<(Slot, RegionId), Duration>,
     /// The time from which a node has had the searched agent, if it ever lacked that.
     agents: BTreeMap<Identity, Duration>,
-    /// The time at which a node last left its broker, unless it announced that stop.
-    vanished: BTreeMap<Identity, Duration>,
+    /// The last departure of a node from its broker, unless it announced that stop.
+    vanished: BTreeMap<Identity, strict::Departure>,
     early_ends: EarlyEnds,
 }
 

@@ -179,6 +179,11 @@ impl World {
     }
 
     pub(super) fn on_gateway_answer(&mut self, request: u64, answer: Answer) {
+        if let Answer::Names(reach::NamesAnswer { page: Some(page), .. }) = &answer
+            && let Some((first, _)) = self.search_of(request)
+        {
+            self.watch.names_received(first, page);
+        }
         let now = self.now();
         if let Some((first, search)) = self.search_of(request) {
             let arrival = Arrival { at: now.mono, unix: now.unix.as_secs() };

@@ -1,16 +1,31 @@
 //! The check of `--strict`: exit code 0 means that no known node was missed, whether it is connected or not.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, ops::Range, time::Duration};
 
 use antiphon_core::RegionId;
 use antiphon_reach::Thoroughness;
-use antiphon_wire::Identity;
+use antiphon_wire::{Identity, reach::NamesPage};
 
 use super::{FinishedSearch, RESPONSE_MAX};
 use crate::{
     watch::{SentRequest, Watch},
     world::World,
 };
+
+/// A node's departure from its broker without notice.
+#[derive(Debug)]
+pub(super) struct Departure {
+    at: Duration,
+    /// The searches to which a gateway has since reported the node as absent, by their first ping.
+    reported_to: BTreeSet<u64>,
+}
+
+impl Departure {
+    /// Returns true if the node has left during a search whose client got no report of that.
+    fn is_hidden_from(&self, pings: &[u64], period: &Range<Duration>) -> bool {
+        period.contains(&self.at) && !pings.iter().any(|ping| self.reported_to.contains(ping))
+    }
+}
 
 impl FinishedSearch {
     /// Returns true if the command has the option `--strict`, and ends with exit code 0.
@@ -27,7 +42,7 @@ impl FinishedSearch {
 impl Watch {
     /// Records that a node has left its broker.
     pub(crate) fn node_left(&mut self, node: &Identity, at: Duration) {
-        self.verdicts.vanished.insert(node.clone(), at);
+        self.verdicts.vanished.insert(node.clone(), Departure { at, reported_to: BTreeSet::new() });
     }
 
     /// Records that the node which has just left has announced its stop.
@@ -35,12 +50,28 @@ impl Watch {
         self.verdicts.vanished.remove(node);
     }
 
-    /// Returns true if a node has answered the ping without the filter, and has left without notice before
-    /// the filtered one arrived. Until the next reading of its broker, it looks like one that does not match.
+    /// Records the absent nodes in a page that a search has received. `search` is its first ping.
+    pub(crate) fn names_received(&mut self, search: u64, page: &NamesPage) {
+        for name in page.disconnected.iter().chain(&page.stopped) {
+            if let Ok(node) = Identity::try_from(name.as_str())
+                && let Some(departure) = self.verdicts.vanished.get_mut(&node)
+            {
+                departure.reported_to.insert(search);
+            }
+        }
+    }
+
+    /// Returns true if a node has answered the ping without the filter, has left without notice before the
+    /// filtered one arrived, and no gateway has reported it to the client as absent. Such a node looks like
+    /// one that does not match.
     fn has_vanished_between_pings(&self, search: &FinishedSearch, node: &Identity) -> bool {
         let mut filtered = search.requests.iter().filter_map(|number| self.request(*number));
         search.judgement.unmatched().contains(node.as_str())
-            && self.verdicts.vanished.get(node).is_some_and(|at| search.period.contains(at))
+            && self
+                .verdicts
+                .vanished
+                .get(node)
+                .is_some_and(|departure| departure.is_hidden_from(&search.requests, &search.period))
             && !filtered.any(|ping| ping.heard.contains_key(node))
     }
 }
@@ -103,5 +134,20 @@ impl World {
         let unlisted = search.judgement.unlisted();
         let region = unlisted.iter().find(|region| needs_lists && is_healthy(region))?;
         Some(format!("it finds no list in {region}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn departure_excuses_only_a_search_that_got_no_report_of_it() {
+        let second = Duration::from_secs;
+        let departure = Departure { at: second(5), reported_to: [7].into() };
+
+        assert!(departure.is_hidden_from(&[3], &(second(4)..second(6))));
+        assert!(!departure.is_hidden_from(&[7, 9], &(second(4)..second(6))));
+        assert!(!departure.is_hidden_from(&[3], &(second(6)..second(8))));
     }
 }
