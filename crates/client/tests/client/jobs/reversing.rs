@@ -253,7 +253,7 @@ async fn wrong_first_job_or_second_source_asks_no_node() {
         (format!("{THAW} --query nodes{{}}"), 64, "cannot be combined with --query"),
         (format!("{FREEZE} --from-job freeze"), 64, "the second job needs its own"),
         (THAW.replace("freeze", "typo"), 64, "there is no job typo"),
-        (THAW.replace("freeze", "../freeze"), 64, "is not the name of a job"),
+        (THAW.replace("freeze", "../freeze"), 64, "is not a valid job name"),
         (THAW.replace("freeze", "futile"), 3, "has not succeeded on any node"),
         (format!("{THAW} -I b"), 3, "did not discover any nodes"),
     ] {
