@@ -47,7 +47,7 @@ impl Job {
             all.extend(stored.nodes.iter().cloned());
             given.nodes.retain(|node| !stored.nodes.contains(node));
         }
-        // With `--except`, the command may have further filters, or the nodes of a third job.
+        // With `--except`, the command may have further filters.
         if self.has_history() && !self.has_same_selection {
             return Ok(all.into_iter().collect());
         }
@@ -60,6 +60,16 @@ impl Job {
         // The user may have added nodes by giving the job's file and a list.
         all.extend(self.progress.in_states(State::is_waiting).cloned());
         Ok(all.into_iter().collect())
+    }
+
+    /// Returns the difference if `--from-job` names another job than the one whose nodes this job has.
+    /// Continuing would skip the nodes that both have changed.
+    pub(super) fn other_origin(&self, settings: &JobSettings) -> Option<String> {
+        let stored = &self.progress.inheritance.as_ref()?.origin.name;
+        let given = settings.from_job.as_ref().filter(|given| *given != stored)?;
+        Some(format!(
+            "it selects the nodes of job {stored}, not those of job {given}; to select those, use --job with a new name"
+        ))
     }
 
     /// Returns the records that add nodes to a job whose search would no longer accept them.

@@ -143,6 +143,9 @@ impl Job {
             option: format!("--except {}", path.display()),
             difference,
         };
+        if let Some(difference) = job.other_origin(settings) {
+            return Err(differs(difference));
+        }
         let is_same = match definition.selection.compare(&work.selection) {
             Relation::Same => work.selection.limit.is_none(),
             Relation::Compatible(_) => false,
@@ -186,6 +189,9 @@ impl Job {
             }
             Err(error) => return Err(error),
         };
+        if let Some(difference) = job.other_origin(settings) {
+            return Err(JobError::Differs { option: format!("--job {name}"), difference });
+        }
         if job.is_expired() {
             return Err(job.expired(name.to_string()));
         }

@@ -308,3 +308,19 @@ async fn jobs_of_earlier_releases_give_their_nodes_or_say_that_they_have_none() 
     assert_refused(&site.run(FREEZE, &[]).await, 64, "it is finished");
     assert_eq!(site.jobs("show freeze -j").await.json()["job"]["counts"]["done"], 3);
 }
+
+#[tokio::test(start_paused = true)]
+async fn thaw_of_another_freeze_needs_a_new_name() {
+    let site = frozen().await;
+    site.run(THAW, &[]).await;
+    site.run("req puppet disable --job second", &[]).await;
+    let (line, file) = ("req puppet enable --from-job second", site.path_of("thaw"));
+
+    let named = site.run(&format!("{line} --job thaw"), &[]).await;
+
+    assert_refused(&named, 64, "use --job with a new name");
+    assert!(!named.err.contains("--except"), "{named:#?}");
+    assert_refused(&site.run(line, &[&file]).await, 64, "use --job with a new name");
+    let (ended, asked) = site.asking(&format!("{line} --job new"), &[]).await;
+    assert_eq!((ended.code(), asked.len()), (0, NODES.len()));
+}
