@@ -70,6 +70,11 @@ impl Selection {
         self.other_ca(given).or_else(|| self.other_brokers(given))
     }
 
+    /// Returns true if the `--federations` of a command reach all regions that this selection reaches.
+    pub(crate) fn is_reached_by(&self, given: &Self) -> bool {
+        is_within(&self.federations, &given.federations)
+    }
+
     fn other_ca(&self, given: &Self) -> Option<String> {
         let brokers = names(&self.fabric.brokers);
         (self.fabric.ca.is_disjoint(&given.fabric.ca))

@@ -17,8 +17,8 @@ use crate::cli::session::Session;
 use crate::discovery::Wanted;
 use crate::filter::{has_conditions, matcher_for};
 use crate::job::{
-    Content, Folder, Inheritance, Job, JobError, JobName, JobSettings, Origin, State, Work,
-    stored_origin,
+    Content, Folder, Inheritance, Job, JobError, JobName, JobSettings, Origin, Selection, State,
+    Work, stored_origin,
 };
 
 /// The time to wait for the first job's lock. If cron starts both jobs in the same minute, the first
@@ -155,10 +155,20 @@ fn check_fabric(
         return Ok(());
     };
     let Some(difference) = definition.selection.other_fabric(&work.selection) else {
-        return Ok(());
+        return check_federations(name, &definition.selection, work);
     };
     Err(refusal(format!(
         "job {name} may belong to another fabric: {difference}; use the configuration that created it, or list its nodes for --nodes"
+    )))
+}
+
+/// Checks that the command reaches the first job's regions, because it would wait for their nodes for ever.
+fn check_federations(name: &JobName, first: &Selection, work: &Work) -> Result<(), CommandError> {
+    if first.is_reached_by(&work.selection) {
+        return Ok(());
+    }
+    Err(refusal(format!(
+        "job {name} may have nodes outside --federations, which this command could never reach; omit that option, and narrow the nodes with a filter"
     )))
 }
 

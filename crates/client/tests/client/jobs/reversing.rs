@@ -324,3 +324,15 @@ async fn thaw_of_another_freeze_needs_a_new_name() {
     let (ended, asked) = site.asking(&format!("{line} --job new"), &[]).await;
     assert_eq!((ended.code(), asked.len()), (0, NODES.len()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn thaw_that_reaches_fewer_regions_than_the_freeze_is_refused() {
+    let site = frozen().await;
+    let mut profile = Profile::from(config());
+    profile.config.federations = vec![antiphon_wire::Cluster::try_from("us").unwrap()];
+    let mut client = site.client_with(profile, &site.environment_from_job("freeze")).await;
+
+    let ended = run(&mut client, "req puppet enable").await;
+
+    assert_refused(&ended, 64, "may have nodes outside --federations");
+}
