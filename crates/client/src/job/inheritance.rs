@@ -6,8 +6,11 @@ use antiphon_wire::Identity;
 use serde::{Deserialize, Serialize};
 
 use super::file::JobFile;
-use super::record::{Names, Record};
-use super::{Access, Job, JobError, JobSettings, Scope, State, is_stored};
+use super::record::{Label, Names, Record};
+use super::{Access, Job, JobError, JobSettings, Reason, Scope, State, is_stored};
+
+/// The message of a node on which the other job's action may have followed that of this job.
+const OVERTAKEN: &str = "the job of --from-job may have changed it after this job had asked it";
 
 /// The job whose nodes are taken over.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,12 +57,36 @@ impl Job {
         if stored.is_none() || !given.nodes.is_empty() {
             // The inheritance comes last, because a crash may lose the end of the records.
             let mut records = self.admit(&given.nodes, waiting);
+            records.extend(self.fail_overtaken(&given.nodes));
             records.push(given.record());
             self.write(records)?;
         }
         // The user may have added nodes by giving the job's file and a list.
         all.extend(self.progress.in_states(State::is_waiting).cloned());
         Ok(all.into_iter().collect())
+    }
+
+    /// Returns the nodes on which the other job's action may have followed that of this job, until a
+    /// person retries or dismisses them.
+    pub(crate) fn overtaken(&self) -> impl Iterator<Item = &Identity> {
+        let failed = self.progress.in_state(State::Failed);
+        failed.filter(|node| self.progress.messages.of(node) == Some(OVERTAKEN))
+    }
+
+    /// Returns the records that reopen the job for those of the other job's new nodes that it has asked
+    /// already. They count as failed, because only a person may let a node repeat an action.
+    fn fail_overtaken(&self, new: &BTreeSet<Identity>) -> Vec<Record> {
+        let is_closed = |node: &&Identity| {
+            let state = self.progress.state(node);
+            matches!(state, Some(State::Done | State::LeftOut(Reason::Dismissed)))
+                && self.progress.was_asked(node)
+        };
+        let nodes = Names(new.iter().filter(is_closed).cloned().collect());
+        if nodes.0.is_empty() {
+            return Vec::new();
+        }
+        let label = Label { text: OVERTAKEN.to_owned(), nodes: nodes.clone() };
+        vec![Record::Failed(nodes), Record::Message(label)]
     }
 
     /// Returns the difference if `--from-job` names another job than the one whose nodes this job has.

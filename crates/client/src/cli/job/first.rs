@@ -20,7 +20,10 @@ use crate::job::{
     Content, Folder, Inheritance, Job, JobError, JobName, JobSettings, Origin, Selection, State,
     Work, stored_origin,
 };
+use crate::text::some_nodes;
 
+/// The maximum number of nodes to name in a line.
+const NAMED: usize = 100;
 /// The time to wait for the first job's lock. If cron starts both jobs in the same minute, the first
 /// holds it for a moment, even if it is finished.
 const LOCK_PATIENCE: Duration = Duration::from_secs(2);
@@ -89,9 +92,25 @@ impl FirstJob {
         std::mem::take(&mut self.selected)
     }
 
-    /// Returns the lines about the nodes that the first job may have changed, and the second lacks.
+    /// Returns the lines about the nodes that the first job may have changed, and the second lacks or has
+    /// asked too early.
     pub(super) fn warning(&self, second: &Job) -> Vec<String> {
-        self.unselected.lines(second)
+        let mut lines = self.unselected.lines(second);
+        let overtaken: Vec<_> = second.overtaken().map(Identity::as_str).collect();
+        if !overtaken.is_empty()
+            && let Some(summary) = second.summary()
+        {
+            lines.push(format!(
+                "warning: job {} may have changed these nodes after this job had asked them, so they count as failed: {}",
+                self.origin.name,
+                some_nodes(overtaken.iter().copied(), NAMED)
+            ));
+            lines.push(format!(
+                "  Check them. To let the next run repeat this action on one: antiphon jobs retry {} NODE",
+                summary.name
+            ));
+        }
+        lines
     }
 }
 

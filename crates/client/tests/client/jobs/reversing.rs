@@ -336,3 +336,25 @@ async fn thaw_that_reaches_fewer_regions_than_the_freeze_is_refused() {
 
     assert_refused(&ended, 64, "may have nodes outside --federations");
 }
+
+#[tokio::test(start_paused = true)]
+async fn node_that_is_frozen_after_its_thaw_reopens_the_thaw() {
+    let site = frozen_without_reply_of_b().await;
+    site.outwait_requests_of("freeze");
+    site.run(THAW, &[]).await;
+    machines::with("b", |machine| machine.answers_left = None);
+    let line = format!("req puppet enable --nodes {}", site.write("list", "b\n"));
+    assert_eq!(site.run(&line, &[&site.path_of("thaw")]).await.code(), 0);
+    assert_ends(&site.jobs("retry freeze --silent").await, 0, "the command of job thaw too");
+    assert_eq!(site.run(FREEZE, &[]).await.code(), 0);
+
+    for _ in 0..2 {
+        let (ended, asked) = site.asking(THAW, &[]).await;
+        assert_ends(&ended, 2, "so they count as failed: b\n");
+        assert!(asked.is_empty());
+    }
+
+    assert_eq!(site.jobs("retry thaw b").await.code(), 0);
+    let (ended, asked) = site.asking(THAW, &[]).await;
+    assert_eq!((ended.code(), asked), (0, vec!["b".to_owned()]));
+}
