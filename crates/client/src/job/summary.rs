@@ -60,6 +60,9 @@ pub struct JobSummary {
     /// The number of the done nodes that have a step left to undo.
     #[serde(skip)]
     done_but_not_undone: usize,
+    /// True if a program or a webhook is left to undo.
+    #[serde(skip)]
+    has_local_undo: bool,
 }
 
 /// A region that is still to be searched.
@@ -97,6 +100,7 @@ impl JobSummary {
             undone: progress.count(|state| state == State::Undone),
             not_undone: progress.not_undone_nodes().len(),
             done_but_not_undone: progress.done_but_not_undone(),
+            has_local_undo: progress.undos.open.iter().any(|run| run.on_this_host),
             may_not_match: progress.count(|state| state == State::Absent),
             regions,
             covered_regions: progress.covered.iter().cloned().collect(),
@@ -124,7 +128,8 @@ impl JobSummary {
         }
     }
 
-    /// Returns what keeps the job from being finished, for people.
+    /// Returns what keeps the job from being finished, for people. For a finished job, returns the number
+    /// of hosts with steps left to undo, so that a daily check still reports it.
     pub(crate) fn left(&self) -> String {
         let NodeCounts { failed, silent, running, missed, .. } = self.counts;
         let counts = [
@@ -145,6 +150,10 @@ impl JobSummary {
             Some(regions) => {
                 parts.push(some_nodes(regions.iter().map(|it| it.reason.as_str()), OPEN_NAMED));
             }
+        }
+        let not_undone = self.not_undone + usize::from(self.has_local_undo);
+        if parts.is_empty() && not_undone > 0 {
+            parts.push(format!("{not_undone} not undone"));
         }
         if parts.is_empty() { "nothing".to_owned() } else { parts.join(", ") }
     }

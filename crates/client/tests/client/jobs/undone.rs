@@ -119,6 +119,8 @@ async fn failed_undo_is_remembered_but_keeps_no_dismissed_node_open() {
             assert!(finished.err.ends_with("; 2 left out\n"), "{finished:#?}");
         }
         assert_eq!(site.jobs("show x -j").await.json()["job"]["not_undone"], 1);
+        let list = site.run("jobs", &[]).await.out;
+        assert!(list.contains("1 not undone") && !list.contains("nothing"), "{list}");
     }
 }
 
