@@ -241,7 +241,13 @@ impl Driver {
         }
         while self.run.open_ask() == Some(asked.id) {
             let event = self.listen(asked.id, &mut exchange, watcher).await?;
-            if let Some(event) = event {
+            if let Some(mut event) = event {
+                // This comes before the journal, so that runs of earlier releases replay unchanged.
+                if let Event::Answered { answer, .. } = &mut event
+                    && asked.is_already_undone(answer)
+                {
+                    answer.status = 0;
+                }
                 self.handle(event, watcher)?;
             }
         }

@@ -29,6 +29,8 @@ pub(crate) struct Machine {
     pub(crate) status_refusal: Option<(u8, &'static str)>,
     /// True if it fails to enable Puppet.
     pub(crate) cannot_enable: bool,
+    /// The message with which it refuses to enable Puppet, although it could.
+    pub(crate) enable_refusal: Option<&'static str>,
     /// The number of requests that it still answers. `None` means all.
     pub(crate) answers_left: Option<usize>,
     /// The number of times that it has disabled Puppet or started a task.
@@ -66,6 +68,7 @@ pub(crate) fn machine(identity: &str, body: &Value) -> Vec<String> {
         let error = match action {
             "disable" if machine.is_broken => Some((1, FAILURE)),
             "enable" if machine.cannot_enable => Some((1, FAILURE)),
+            "enable" => machine.enable_refusal.map(|message| (1, message)),
             "task_status" => machine.status_refusal,
             _ => None,
         };

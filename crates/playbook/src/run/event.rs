@@ -150,6 +150,16 @@ impl Asked {
     pub fn to_send(&self) -> &Request {
         self.plain.as_deref().unwrap_or(&self.request)
     }
+
+    /// Returns true if this request undoes a step by enabling Puppet, and the node refuses only because
+    /// Puppet is enabled already. A repeated undo could lift a lock that another user has set since.
+    pub fn is_already_undone(&self, answer: &Answer) -> bool {
+        let Request::Action { agent, action, .. } = &self.request else { return false };
+        self.purpose == Purpose::Undo
+            && (agent.as_str(), action.as_str()) == ("puppet", "enable")
+            && answer.status == ABORTED
+            && answer.message.ends_with("Already enabled")
+    }
 }
 
 /// The purpose of a request.

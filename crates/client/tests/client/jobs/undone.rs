@@ -169,3 +169,13 @@ async fn rollout_in_progress_is_not_called_interrupted() {
     assert_eq!(ended.code(), 0, "{ended:#?}");
     assert!(shown.contains("is in progress") && !shown.contains("interrupted"), "{shown}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_an_undo_succeeds_where_puppet_is_already_enabled() {
+    let refusal = Some("Could not enable Puppet: Already enabled");
+    let (site, _) = failed_on_a(|| machines::with("b", |b| b.enable_refusal = refusal)).await;
+    assert_eq!(site.jobs("show x -j").await.json()["job"]["not_undone"], 0);
+
+    let line = site.playbook("{}", "{name: enable, on: fleet, action: puppet.enable}");
+    assert_eq!(site.run(&line, &[]).await.code(), 2);
+}
