@@ -262,8 +262,8 @@ fn requests(begun: &Begun, records: &[Record]) -> Vec<Requested> {
                 let Some(answered) = request.and_then(|request| request.nodes.get_mut(node)) else {
                     continue;
                 };
-                answered.at_ms = Some(millis(*at));
-                answered.status = Some(answer.status);
+                answered.at_ms = (!answer.lacks_result).then(|| millis(*at));
+                answered.status = (!answer.lacks_result).then_some(answer.status);
                 answered.message.clone_from(&answer.message);
                 answered.data = answer.data.clone();
             }

@@ -107,7 +107,8 @@ pub(super) fn answer(outcome: &Outcome) -> Answer {
         State::Running => (5, "still running".to_owned()),
         State::Failed | State::NotRun | State::Silent => (1, outcome.reason.clone()),
     };
-    Answer { status, message, data: Value::Object(data), ..Answer::default() }
+    let lacks_result = matches!(outcome.state, State::Running | State::Silent);
+    Answer { status, message, data: Value::Object(data), lacks_result, ..Answer::default() }
 }
 
 /// Returns true if a playbook runs tasks.

@@ -15,6 +15,8 @@ use crate::{AfterCrash, Name, Request, Values};
 
 /// The reason for a failure without an answer.
 pub(super) const SILENT: &str = "did not answer";
+/// The start of the reason for a task whose result is not known.
+pub(super) const NO_RESULT: &str = "no result: ";
 
 /// The current request, with the results of its attempts so far.
 #[derive(Debug)]
@@ -142,6 +144,14 @@ impl Asking {
             }
             Some(why) => drop(self.again.insert(node, why)),
         }
+    }
+
+    /// Stops waiting for a node whose task has no known result. It is retried only like a silent node,
+    /// because the next attempt would run the task again.
+    fn give_up(&mut self, node: &str, why: &str) {
+        let Some(node) = self.open.take(node) else { return };
+        let failed = if self.step.retry.silent { &mut self.again } else { &mut self.bad };
+        failed.insert(node, format!("{NO_RESULT}{why}"));
     }
 
     /// Ends the current attempt if it is complete or its deadline has passed, and starts the next
@@ -278,6 +288,10 @@ impl Run {
             return;
         }
         self.heard_nodes |= node != HERE;
+        if answer.lacks_result {
+            asking.give_up(node, &answer.message);
+            return;
+        }
         let judged = answer.judged.clone();
         let judged = judged.unwrap_or_else(|| asking.judge(answer, &self.shown));
         self.board.answer(node, judged.failure.is_none());

@@ -74,7 +74,7 @@ impl Board {
     }
 
     pub(super) fn fail(&mut self, node: &str, why: &str) {
-        let silent = why == super::asking::SILENT;
+        let silent = why == super::asking::SILENT || why.starts_with(super::asking::NO_RESULT);
         self.set(node, if silent { State::Silent } else { State::Failed });
     }
 

@@ -72,6 +72,10 @@ pub struct Answer {
     /// may depend on these secrets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub judged: Option<Judged>,
+    /// True if the node has not reported the result of its task, which may still run or may have
+    /// succeeded. The node counts as silent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_result: bool,
 }
 
 /// The meaning of an answer for its step.

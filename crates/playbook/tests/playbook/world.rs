@@ -182,7 +182,7 @@ impl<F: FnMut(&Seen) -> Fate> World<F> {
 }
 
 fn failed(message: &str, data: Value) -> Answer {
-    Answer { status: 1, message: message.into(), data, judged: None }
+    Answer { status: 1, message: message.into(), data, ..Answer::default() }
 }
 
 /// The name of this host.

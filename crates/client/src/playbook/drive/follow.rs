@@ -94,7 +94,7 @@ impl Driver {
         // The timeout has passed. A running task cannot be stopped.
         for node in nodes {
             let message = "still running".to_owned();
-            let answer = Answer { status: 5, message, ..Answer::default() };
+            let answer = Answer { status: 5, message, lacks_result: true, ..Answer::default() };
             self.enter(asked.id, node, answer, watcher)?;
         }
         Ok(())

@@ -130,3 +130,23 @@ async fn status_guesses_no_region_for_a_silent_node() {
     assert_eq!(regions, ["eu", "us", "*"]);
     assert!(site.run(&line, &[]).await.out.contains("\n?  "));
 }
+
+#[tokio::test(start_paused = true)]
+async fn playbook_repeats_a_task_without_a_result_only_if_it_retries_silent_nodes() {
+    for (refusal, silent, runs) in
+        [(None, false, 1), (Some(REFUSALS[0]), false, 1), (None, true, 2)]
+    {
+        let (site, _) = Site::of_machines(&["a"]).await;
+        site.task();
+        let retry = format!("{{times: 2, every: 1s, silent: {silent}}}");
+        let step =
+            format!("{{name: t, on: fleet, task: \"shop::deploy\", timeout: 5m, retry: {retry}}}");
+        let modules = site.home.path().display();
+        let line = format!("{} --job x --modules {modules}", site.playbook("{}", &step));
+        machines::with("a", |a| (a.is_busy, a.status_refusal) = (true, refusal));
+
+        assert_ends(&site.run(&line, &[]).await, 2, "left: 1 silent");
+
+        assert_eq!(changes(["a"]), [runs], "{refusal:?}, {silent}");
+    }
+}
