@@ -43,10 +43,9 @@ pub(super) fn nodename(fields: &Fields) -> Option<(&str, &str)> {
 /// Returns true if an object has nodes as its values, and their names as its keys.
 pub(super) fn is_map_of_nodes(fields: &Fields) -> bool {
     let is_node = |(key, value): (&String, &Value)| {
-        let hostname = value.get(HOSTNAME).and_then(Value::as_str);
-        // Without `nodename`, the key must look like a name. Settings have objects with a `hostname` too.
+        // Without `nodename`, the key must be a full name. Settings have objects with a `hostname` too.
         value.as_object().and_then(nodename).is_some()
-            || hostname.is_some_and(|host| is_full_name(key) || is_address(host) || host == key)
+            || (is_full_name(key) && value.get(HOSTNAME).is_some_and(Value::is_string))
     };
     !fields.is_empty() && fields.iter().all(is_node)
 }
@@ -84,6 +83,11 @@ mod tests {
         Some(list.nodes.iter().map(ToString::to_string).collect())
     }
 
+    fn excluded(text: &str) -> Option<Vec<String>> {
+        let list = Excluded::parse(text.to_owned(), ListFormat::Guess, Path::new("list")).ok()?;
+        Some(list.nodes.iter().map(ToString::to_string).collect())
+    }
+
     #[test]
     fn nodename_is_asked_if_hostname_is_an_address() {
         for text in LISTS {
@@ -117,5 +121,8 @@ mod tests {
     fn settings_with_a_hostname_are_not_a_list() {
         assert_eq!(asked(r#"{"database": {"hostname": "db1.example.net"}}"#), None);
         assert_eq!(asked(r#"{"n1": {"nodename": "n1"}, "version": 1}"#), None);
+        for text in ["database:\n  hostname: 10.0.0.5\n", "db:\n  hostname: db\n"] {
+            assert_eq!((asked(text), excluded(text)), (None, None), "{text}");
+        }
     }
 }
