@@ -1,7 +1,7 @@
 //! Rundeck's lists of nodes. They have a node's name in `nodename`, and its SSH address in `hostname`.
 //!
-//! A `hostname` that can be a node's name still has precedence, because it is often the full name
-//! where `nodename` is a short one.
+//! In lists and tables, a `hostname` that can be a node's name has precedence, because it is often the
+//! full name where `nodename` is a short one. In maps, a full `nodename` or key has precedence.
 
 use std::net::IpAddr;
 
@@ -50,10 +50,12 @@ pub(super) fn is_map_of_nodes(fields: &Fields) -> bool {
     !fields.is_empty() && fields.iter().all(is_node)
 }
 
-/// Returns a value of such a map with its `nodename`, which defaults to its key.
+/// Returns a value of such a map with its `nodename`. The key replaces a missing one, and also a short
+/// one if the key is a full name.
 pub(super) fn node_in_map(key: &str, value: &Value) -> Fields {
     let mut fields = value.as_object().cloned().unwrap_or_default();
-    if nodename(&fields).is_none() {
+    if nodename(&fields).is_none_or(|(_, name)| is_full_name(key) && !is_full_name(name)) {
+        fields.retain(|label, _| !is_nodename(label));
         fields.insert(NODENAME.to_owned(), key.into());
     }
     fields
@@ -101,6 +103,21 @@ mod tests {
             let list = Excluded::parse(text.to_owned(), ListFormat::Guess, Path::new("list"));
             let nodes = list.expect(text).nodes;
             assert!(NODES.iter().all(|name| nodes.iter().any(|it| it.as_str() == *name)), "{text}");
+        }
+    }
+
+    #[test]
+    fn map_prefers_a_full_name_to_the_ssh_host() {
+        for (key, fields, node) in [
+            (NODES[0], "nodename: n1.example.net, hostname: n2.example.net", NODES[0]),
+            (NODES[0], "nodename: n1, hostname: n2.example.net", NODES[0]),
+            (NODES[0], "hostname: localhost", NODES[0]),
+            ("n1", "nodename: n1, hostname: n1.example.net", NODES[0]),
+            ("n1", "nodename: n1, hostname: localhost", "n1"),
+        ] {
+            let text = format!("---\n{key}: {{{fields}}}\n");
+            assert_eq!(asked(&text).expect(&text), [node], "{text}");
+            assert!(excluded(&text).expect(&text).iter().any(|name| name == node), "{text}");
         }
     }
 

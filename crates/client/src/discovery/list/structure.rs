@@ -268,13 +268,22 @@ fn add_map_of_nodes(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
         let node = rundeck::node_in_map(key, value);
         let added = match names.purpose {
             Purpose::Ask => {
-                let field = name_field(&node).or_else(|| rundeck::nodename(&node));
+                let field = name_in_map(&node);
                 field.ok_or_else(|| no_name(&node)).and_then(|field| add_name(field, &node, names))
             }
             Purpose::Spare => add_all_names(&node, names),
         };
         added.map_err(|mistake| mistake.at(key.as_str()))
     })
+}
+
+/// Returns the key with the name of a node in a map, and that name. Its `hostname` may be a jump host, or
+/// `localhost`.
+fn name_in_map(fields: &Fields) -> Option<(&str, &str)> {
+    let nodename = rundeck::nodename(fields);
+    let other =
+        name_field(fields).filter(|(key, name)| !rundeck::is_hostname(key) || is_full_name(name));
+    nodename.filter(|(_, name)| is_full_name(name)).or(other).or(nodename)
 }
 
 fn no_name(fields: &Fields) -> Mistake {
