@@ -3,7 +3,7 @@
 //! A wrong choice among several columns would let a listed node act. So every value counts that
 //! could be the name of the node.
 
-use super::{NAMES_MAX, Names, is_full_name, is_name_character, node};
+use super::{NAMES_MAX, Names, is_full_name, is_name_character, node, rundeck};
 
 /// The labels that only names of nodes have, in lower case and without other characters than letters.
 const SURE: [&str; 7] =
@@ -97,10 +97,15 @@ impl<'a> Row<'a> {
         let has_valid = self.candidates().any(|(_, value)| node(value).is_ok());
         let has_sure_full =
             self.candidates().any(|(label, value)| label == Label::Sure && is_full_name(value));
+        let has_sure_name = self.candidates().any(|(label, value)| {
+            label == Label::Sure && node(value).is_ok() && !rundeck::is_address(value)
+        });
         // Beside the node, a row may have `A. Smith` as a name, or `Debian 12.4` as a system.
         let is_description = |label, value: &str| {
             if label == Label::Sure {
-                has_sure_full
+                // Beside a short `nodename`, Rundeck may have `root@web1.example.net:22`.
+                let is_login = rundeck::is_address(value) && !value.contains(PATTERN_SYNTAX);
+                has_sure_full || (has_sure_name && is_login)
             } else if value.contains(PATTERN_SYNTAX) {
                 has_sure_label || (is_certain && !value.contains('.'))
             } else {

@@ -122,6 +122,19 @@ mod tests {
     }
 
     #[test]
+    fn short_nodename_is_excluded_with_the_host_of_its_login() {
+        for text in [
+            r#"[{"nodename": "n1", "hostname": "root@n1.example.net:22"}]"#,
+            "nodename,hostname\nn1,root@n1.example.net:22\n",
+        ] {
+            assert_eq!(asked(text).expect(text), ["n1"], "{text}");
+            let mut nodes = excluded(text).expect(text);
+            nodes.sort();
+            assert_eq!(nodes, ["n1", NODES[0]], "{text}");
+        }
+    }
+
+    #[test]
     fn other_names_keep_their_precedence() {
         for (text, node) in [
             (r#"[{"nodename": "web", "Hostname": "n1.example.net"}]"#, "n1.example.net"),
