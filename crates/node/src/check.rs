@@ -75,11 +75,8 @@ impl Findings {
         self.problems.extend(config.misread_patterns());
         self.problems.extend(missing_facts(&config));
         self.problems.extend(ruby_problems(&config.agents));
-        for problem in input_problems(&config.agents) {
-            // An action works as long as callers leave out its optional input.
-            let list = if problem.is_required { &mut self.problems } else { &mut self.notes };
-            list.push(problem.text);
-        }
+        // A word such as `prod` is also a valid regular expression, so the agent may work as intended.
+        self.notes.extend(input_problems(&config.agents));
         let tasks = config.agents.tasks.as_ref().and_then(TasksConfig::problem);
         self.problems.extend(tasks.map(|problem| format!("{}: {problem}", path.display())));
         self.inventory(config.facts_files, config.classes_file);

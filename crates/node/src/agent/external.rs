@@ -53,14 +53,6 @@ pub(crate) struct External {
     settings: PathBuf,
 }
 
-/// An input whose validation refuses ordinary values.
-pub(crate) struct InputProblem {
-    /// The message, with file, action and input.
-    pub(crate) text: String,
-    /// True if callers cannot use the action without this input.
-    pub(crate) is_required: bool,
-}
-
 /// The reason why a program gave no answer.
 #[derive(Debug, thiserror::Error)]
 enum ExternalError {
@@ -80,7 +72,7 @@ pub(super) async fn load(folder: &Path, config: &Path) -> Vec<Agent> {
     let mut agents = Vec::new();
     for (ddl, program) in candidates(folder) {
         let Some(parsed) = read_ddl(&ddl) else { continue };
-        problems_in(&parsed, &ddl).iter().for_each(|problem| warn!("{}", problem.text));
+        problems_in(&parsed, &ddl).iter().for_each(|problem| warn!("{problem}"));
         let external = External { program, settings: settings(config, &parsed.metadata.name) };
         if external.wants_to_run(&parsed.metadata.name).await {
             info!(agent = parsed.metadata.name, "external agent loaded");
@@ -101,25 +93,20 @@ fn read_ddl(file: &Path) -> Option<Ddl> {
     }
 }
 
-/// Returns the inputs of the enabled agents for which the node refuses ordinary values. Runs no agent.
-pub(crate) fn input_problems(config: &AgentsConfig) -> Vec<InputProblem> {
+/// Describes the inputs of the enabled agents for which the node may refuse ordinary values. Runs no agent.
+pub(crate) fn input_problems(config: &AgentsConfig) -> Vec<String> {
     let files = config.external.iter().flat_map(|folder| candidates(folder));
     let ddls = files.filter_map(|(file, _)| Some((read_ddl(&file)?, file)));
     let enabled = ddls.filter(|(ddl, _)| !config.inactive.contains(&ddl.metadata.name));
     enabled.flat_map(|(ddl, file)| problems_in(&ddl, &file)).collect()
 }
 
-fn problems_in(ddl: &Ddl, file: &Path) -> Vec<InputProblem> {
+fn problems_in(ddl: &Ddl, file: &Path) -> Vec<String> {
     let mut problems = Vec::new();
     for action in &ddl.actions {
         for (name, input) in &action.input {
-            problems.extend(input.validation_problem().map(|cause| InputProblem {
-                text: format!(
-                    "{}: input {name} of action {}: {cause}",
-                    file.display(),
-                    action.name
-                ),
-                is_required: !input.optional && input.default.is_none(),
+            problems.extend(input.validation_problem().map(|cause| {
+                format!("{}: input {name} of action {}: {cause}", file.display(), action.name)
             }));
         }
     }

@@ -77,7 +77,7 @@ async fn unusable_validation_is_explained_by_the_check_and_in_the_refusal() {
 
     let (problems, notes) = (found.problems.concat(), found.notes.concat());
     let problem = format!("hello.json: input service of action say: {cause}");
-    assert!(problems.contains(&problem), "{found:?}");
+    assert!(notes.contains(&problem) && !problems.contains("hello.json"), "{found:?}");
     assert!(notes.contains("input user of action say: this node cannot compile"), "{found:?}");
     assert!(!(problems + &notes).contains("input zone"), "{found:?}");
 
