@@ -103,7 +103,8 @@ pub(super) fn unlisted(
 pub(super) fn recently(evidence: &Evidence) -> Outcome {
     let is_lost = |(reason, to): &Key<'_>| {
         let is_reported = REPORTED_ELSEWHERE.contains(reason) || BY_POLICY.contains(reason);
-        !is_reported && (to.is_some() || LOST_EARLY.contains(reason))
+        // A hub allows its sites to be away, so messages for them are not lost.
+        !is_reported && *reason != DropReason::Away && (to.is_some() || LOST_EARLY.contains(reason))
     };
     let mut counts: BTreeMap<Key<'_>, (u64, BTreeSet<&GatewayId>)> = BTreeMap::new();
     for report in evidence.reports() {

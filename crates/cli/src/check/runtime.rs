@@ -72,7 +72,8 @@ pub(super) const CHECKS: &[Check] = &[
         code: "RUNT-005",
         title: "No message was lost between regions recently",
         meaning: "Messages between regions were dropped within the last five minutes. The reason \
-                  shows where to look. Those for a new region no longer count once it has linked.",
+                  shows where to look. Those for a new region no longer count once it has linked. \
+                  Those for a site that was away do not count.",
         next: Advice::run_and("antiphon drops", " ", "at the gateway that dropped them"),
         test: Test::Running(losses::recently),
     },

@@ -98,6 +98,17 @@ fn drops_before_the_first_link_of_a_region_are_no_loss() {
 }
 
 #[test]
+fn drops_for_a_site_that_was_away_are_no_loss() {
+    let mut evidence = good::evidence();
+    drop_unlisted(&mut evidence, DropReason::Away);
+    cases::drop_now(first(&mut evidence), DropReason::Away, Some("us"), "mcollective.node.n1");
+
+    let answers = check::run(&evidence);
+
+    assert_eq!(answer_of(&answers, "RUNT-005").outcome.findings, []);
+}
+
+#[test]
 fn advert_that_is_made_between_two_reports_is_not_outdated() {
     for (age, findings) in [(1, 0), (60, 5)] {
         let mut evidence = good::evidence();
