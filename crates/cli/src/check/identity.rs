@@ -173,8 +173,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Each region has its own CA, if CAs are bound to regions",
         meaning: "[identity] cas binds one CA to several regions. A gateway with a certificate of this \
                   CA can act in the name of each of them. A root above the CAs of several regions does \
-                  not count: only the CA that issues the certificates does. If gateways are named by host, \
-                  as the installer does, regions may share a CA. This finding is then only advice, because \
+                  not count: only the CA that issues the certificates does. If all their gateways are named by \
+                  host, as the installer does, regions may share a CA. This finding is then only advice, because \
                   the CA would have to issue a certificate for a host of the other region.",
         next: Advice::hint(
             "name a CA in [identity] cas that issues certificates for this region only",
@@ -203,7 +203,9 @@ pub(super) fn shared_cas(
             "the CA {ca} may issue certificates for gateways of several regions: {}",
             human::list(regions)
         );
-        if settings.named_hosts.is_empty() {
+        let is_named =
+            |region: &String| settings.named_regions.iter().any(|named| named.as_str() == region);
+        if settings.named_hosts.is_empty() || !regions.iter().all(is_named) {
             return Finding::warning(text);
         }
         // The names of hosts tell these regions apart, as in a fabric that has only one CA.

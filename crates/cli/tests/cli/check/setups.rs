@@ -108,9 +108,17 @@ fn shared_ca_is_only_advice_if_gateways_are_named_by_host() {
     let mut evidence = failing("IDENT-014");
     let mut before_start = super::preflight::good();
     before_start.tried.shared_cas = first(&mut evidence).daemon.trust.shared_cas.clone();
-    for (hosts, exit) in [(vec!["b1".to_owned()], Exit::Good), (Vec::new(), Exit::Warning)] {
-        first(&mut evidence).daemon.settings.named_hosts.clone_from(&hosts);
-        before_start.tried.settings.named_hosts = hosts;
+    for (hosts, regions, exit) in [
+        (vec!["b1".to_owned()], vec!["eu"], Exit::Warning),
+        (Vec::new(), vec!["us"], Exit::Warning),
+        (vec!["b1".to_owned()], vec!["eu", "us"], Exit::Good),
+    ] {
+        for settings in
+            [&mut first(&mut evidence).daemon.settings, &mut before_start.tried.settings]
+        {
+            settings.named_hosts.clone_from(&hosts);
+            settings.named_regions = regions.iter().map(|name| name.parse().unwrap()).collect();
+        }
 
         assert_eq!(check::exit(&check::run(&evidence), true), exit);
         assert_eq!(check::exit(&check::run_preflight(&before_start), true), exit);
