@@ -135,6 +135,7 @@ impl Discovered {
     pub(crate) fn narrow(&mut self, matching: &Self) {
         self.nodes.retain(|node| matching.seen.contains(node));
         self.troubles.extend(matching.troubles.iter().cloned());
+        self.notes.extend(matching.notes.iter().cloned());
     }
 
     /// Adds the nodes that a source names, each once. Leaves out names that no node can have, with a

@@ -88,6 +88,9 @@ struct File {
     groups: Vec<Group>,
     #[serde(default)]
     nodes: Vec<Node>,
+    /// The line at which a further YAML document with content begins. Choria ignores it too.
+    #[serde(skip)]
+    ignored_from: Option<usize>,
     #[serde(flatten)]
     unknown: Map<String, Value>,
 }
@@ -137,6 +140,13 @@ pub(crate) fn find(
 ) -> Result<Discovered, InventoryError> {
     let file = File::read(path, validation)?;
     let mut discovered = Discovered::default();
+    discovered.notes.extend(file.ignored_from.map(|line| {
+        format!(
+            "inventory {}: only the first YAML document is read, so everything from line {line} is \
+             ignored",
+            path.display()
+        )
+    }));
     let groups: Vec<_> =
         filter.identity.iter().filter_map(|name| name.strip_prefix(GROUP)).collect();
     if groups.is_empty() {
@@ -273,8 +283,14 @@ fn parse(text: &str) -> Result<File, String> {
     let file: File = match text.trim_start().starts_with('{') {
         true => serde_json::from_str(text).map_err(|error| error.to_string())?,
         false => {
-            let document = yaml_documents(text).next().ok_or("it is empty")?;
-            document.and_then(File::deserialize).map_err(|error| error.to_string())?
+            let mut documents = yaml_documents(text);
+            let first = documents.next().ok_or("it is empty")?;
+            let file = first.and_then(File::deserialize).map_err(|error| error.to_string())?;
+            let ignored_from = documents.find_map(|document| match document {
+                Ok(document) => (!document.kind.into_value().is_null()).then_some(document.line),
+                Err(error) => Some(error.line),
+            });
+            File { ignored_from, ..file }
         }
     };
     match file.schema == SCHEMA {
@@ -298,5 +314,27 @@ impl Node {
             unknown: &UnknownValues::default(),
         };
         matcher.evaluate(&profile)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn second_document_with_content_is_ignored_with_a_note() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("fleet.yaml");
+        let collective: Collective = "mcollective".parse().unwrap();
+        let nodes =
+            |name: &str| format!("nodes:\n- {{name: {name}, collectives: [mcollective]}}\n");
+        for (rest, notes) in [(nodes("n2"), 1), (String::new(), 0)] {
+            std::fs::write(&path, format!("$schema: {SCHEMA}\n{}---\n{rest}", nodes("n1")))
+                .unwrap();
+
+            let found = find(&path, Validation::Off, &collective, &Filter::default()).unwrap();
+
+            assert_eq!((found.nodes.len(), found.notes.len()), (1, notes), "{rest}");
+        }
     }
 }
