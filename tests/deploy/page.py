@@ -27,10 +27,10 @@ def admitted_regions(notes: str) -> dict[str, list[str]]:
 
 
 def upgrade_problems() -> Iterator[str]:
-    """Yields each upgrade in the manual that does not check the pods before, or wait for them afterwards."""
+    """Yields each Helm command in the manual that does not wait for the pods, or upgrades without checking them."""
     for page in ("deploy/helm/antiphon/README.md", "docs/maintain.md"):
         for text in re.findall(r"```sh.*?\n(.*?)```", (ROOT / page).read_text(), re.DOTALL):
-            for command in re.finditer(r"helm (?:upgrade|rollback) .*", text):
+            for command in re.finditer(r"helm (?:install|upgrade|rollback) .*", text):
                 before = text[: command.start()]
                 if "helm upgrade" in command[0] and "rollout status" not in before:
                     yield f"{page}: nothing checks the pods before {command[0]}"
