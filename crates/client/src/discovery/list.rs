@@ -377,7 +377,7 @@ mod tests {
         let text = r#"{"replies":[{"sender":"n1","statuscode":0},{"sender":"n2","statuscode":1}]}"#;
         let list = parse_list(text, ListFormat::Guess, Path::new("nodes")).unwrap();
         assert_eq!(list.nodes.len(), 1);
-        assert_eq!(list.troubles, ["n2 is not asked, because it failed in these results"]);
+        assert_eq!(list.troubles, ["n2 is skipped, because it failed in these results"]);
     }
 
     #[test]
