@@ -59,7 +59,8 @@ pub struct PingArgs {
 impl PingArgs {
     /// Pings the nodes and prints their answers.
     pub async fn run(self, console: &mut Console, environment: &Environment) -> ExitCode {
-        self.run_expecting(console, environment, async { ExpectedRegions::default() }).await
+        Box::pin(self.run_expecting(console, environment, async { ExpectedRegions::default() }))
+            .await
     }
 
     /// Like [`run`](Self::run), but also fails if no node of an expected region answers. Awaits the
