@@ -40,7 +40,7 @@ pub enum Command {
     Reinstate(revoke::ReinstateArgs),
     /// Block a whole region, even if it keeps running
     Remove(change::RemoveArgs),
-    /// Stop expecting nodes that are permanently gone, or a closed region that is not in a signed
+    /// Stop expecting nodes that are permanently gone, or such a region if it is not in a signed
     /// list
     Forget(forget::Args),
     /// Add your signature to the changes in a file
