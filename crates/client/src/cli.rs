@@ -76,9 +76,9 @@ async fn with_client(
     environment: &Environment,
     work: impl AsyncFnOnce(&mut Session<'_>) -> Result<Exit, CommandError>,
 ) -> ExitCode {
-    let result = match Box::pin(client(options, console, environment)).await {
+    let result = match client(options, console, environment).await {
         Ok(mut client) => {
-            let result = Box::pin(work(&mut Session::new(&mut client, console))).await;
+            let result = work(&mut Session::new(&mut client, console)).await;
             client.close().await;
             result
         }

@@ -112,7 +112,7 @@ async fn ping_and_req_reach_a_node_through_a_real_broker() {
         "-o",
         "json",
     ]);
-    let exit = req.run(&mut req_console, &environment()).await;
+    let exit = Box::pin(req.run(&mut req_console, &environment())).await;
     assert_eq!(code(exit), code(ExitCode::SUCCESS), "{}", err.text());
     let json: Value = serde_json::from_str(&out.text()).unwrap();
     assert_eq!(json["replies"][0]["data"]["pong"], 1_795_489_910);

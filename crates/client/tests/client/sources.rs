@@ -38,7 +38,7 @@ async fn find(config: &Path, line: &[&str]) -> (ExitCode, String, String) {
     };
     let config = config.display().to_string();
     let words: Vec<_> = ["--config", &config].into_iter().chain(line.iter().copied()).collect();
-    let code = FindArgs::parse(&words).run(&mut console, &environment(&[])).await;
+    let code = Box::pin(FindArgs::parse(&words).run(&mut console, &environment(&[]))).await;
     (code, out.text(), err.text())
 }
 
