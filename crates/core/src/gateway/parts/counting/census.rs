@@ -213,11 +213,12 @@ impl Census {
     /// Returns the age at which a query would have to leave for its report to arrive just in time.
     /// Queries leave earlier, and wait at the other end.
     fn due(&self, listen: Duration) -> Duration {
-        // After a late receipt, the client listens as long again, so that the nodes have time too.
+        let before_timeout = listen.saturating_sub(COUNT_MARGIN);
+        // A late receipt may mean that the nodes got the discovery late. They keep at least half of
+        // the timeout, and more if the client listens as long again as it has waited.
         let confirmed = self.confirmed.unwrap_or_default();
-        let end = listen.max(confirmed + confirmed.min(listen));
-        let margin = COUNT_MARGIN.min(listen / 2);
-        whole_millis(end.saturating_sub(self.round_trip + margin))
+        let after_receipt = confirmed + confirmed.clamp(listen / 2, listen);
+        whole_millis(before_timeout.max(after_receipt).saturating_sub(self.round_trip))
     }
 
     fn valid_reports(&self, listen: Duration) -> Reports<'_> {

@@ -128,7 +128,20 @@ fn count_before_a_late_receipt_is_ordered_again() {
     census.on_confirmed(ms(3000));
 
     assert!(matches!(census.count(LISTEN, &both()), Count::Awaited(_)));
-    assert_eq!(census.order(LISTEN, &both(), ms(3000)).wait, DUE);
+    assert_eq!(census.order(LISTEN, &both(), ms(3000)).wait, ms(1900));
+}
+
+#[test]
+fn nodes_keep_half_of_the_timeout_however_late_the_discovery_arrives() {
+    let one_way = ms(50);
+    for receipt in (100..5000).step_by(50).map(ms) {
+        let mut census = ordered();
+        census.on_confirmed(receipt);
+
+        let delivered = receipt.saturating_sub(one_way);
+        let counted = census.due(LISTEN) + one_way;
+        assert!(counted >= delivered + LISTEN / 2, "receipt after {receipt:?}");
+    }
 }
 
 #[test]
