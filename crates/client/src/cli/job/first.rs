@@ -22,7 +22,7 @@ use crate::job::{
 };
 use crate::text::some_nodes;
 
-/// The maximum number of nodes to name in a line.
+/// The maximum number of nodes to name in a warning. Once they are dealt with, the next run names further ones.
 const NAMED: usize = 100;
 /// The time to wait for the first job's lock. If cron starts both jobs in the same minute, the first
 /// holds it for a moment, even if it is finished.
@@ -32,8 +32,9 @@ const LOCK_PAUSE: Duration = Duration::from_millis(50);
 /// The job of `--from-job`.
 pub(super) struct FirstJob {
     origin: Origin,
-    /// The nodes on which it has succeeded, as far as their names match the filter. After
-    /// [`Self::hand_over`], also those that earlier runs have taken over.
+    /// The nodes on which it has succeeded, as far as their names match the filter.
+    succeeded: BTreeSet<Identity>,
+    /// The nodes that the second job has taken over, in this run or an earlier one.
     selected: Vec<Identity>,
     /// The state in which the second job waits for a node.
     waiting: State,
@@ -57,6 +58,7 @@ impl FirstJob {
         let (origin, content) = find(&name, settings, session).await?;
         let mut first = Self {
             origin,
+            succeeded: BTreeSet::new(),
             selected: Vec::new(),
             waiting: if has_conditions(&wanted.filter) { State::Absent } else { State::Missed },
             unselected: Unselected::new(&name, work, settings),
@@ -69,7 +71,7 @@ impl FirstJob {
         let progress = &content.progress;
         let may_match = matcher_for(&wanted.filter.identity);
         let is_wanted = |node: &&Identity| may_match(node.as_str());
-        first.selected = progress.succeeded().filter(is_wanted).cloned().collect();
+        first.succeeded = progress.succeeded().filter(is_wanted).cloned().collect();
         first.unselected.nodes = progress.may_have_changed().filter(is_wanted).cloned().collect();
         if progress.succeeded().next().is_none() {
             first.warning(&Job::default()).iter().for_each(|line| session.console.say(line));
@@ -80,7 +82,7 @@ impl FirstJob {
 
     /// Stores the nodes in the second job, which then no longer depends on the first.
     pub(super) fn hand_over(&mut self, second: &mut Job) -> Result<(), JobError> {
-        let nodes = BTreeSet::from_iter(self.take_selected());
+        let nodes = std::mem::take(&mut self.succeeded);
         self.selected =
             second.inherit(Inheritance { origin: self.origin.clone(), nodes }, self.waiting)?;
         let selected: BTreeSet<_> = self.selected.iter().collect();

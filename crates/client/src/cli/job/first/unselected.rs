@@ -5,13 +5,11 @@ use std::path::Path;
 use antiphon_output::quoted;
 use antiphon_wire::Identity;
 
+use super::NAMED;
 use crate::cli::job::named::with_file;
 use crate::cli::job::{EXCEPT, FROM_JOB, JOB};
 use crate::job::{Job, JobName, JobSettings, Work};
 use crate::text::{is_plain_name, some_nodes};
-
-/// The maximum number of nodes to name. Once the second job has them, its next run names further ones.
-const NAMED: usize = 100;
 
 /// The nodes that only a person can include.
 pub(super) struct Unselected {
