@@ -80,16 +80,16 @@ enum Role {
     Addressed,
 }
 
-/// The ability of requests to get to a region.
+/// Whether a request can reach a region.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Access {
     #[default]
     Open,
-    /// It is a site that is away, but the request may have arrived, or may still do so.
+    /// The region is a site that is away, but the request may have arrived, or may still do so.
     Away,
-    /// It is a site that is away, and the request was dropped.
+    /// The region is a site that is away, and the gateway has dropped the request.
     Skipped,
-    /// It is lost, its links are suspect, or requests are halted.
+    /// The region is lost, its links do not respond, or an operator has halted requests to it.
     Blocked,
 }
 

@@ -4,8 +4,8 @@
 //! names of the absent nodes, then waiting would not change the result. In any doubt the client gives up
 //! this attempt, and the inquiry continues as if there had been none.
 //!
-//! A site that is away is no doubt if the gateway has dropped the discovery, and so reports that no node
-//! there has got it. A site whose links are only quiet may still get it, and is awaited.
+//! The client does not wait for a site that is away if the gateway has dropped the discovery, because no
+//! node there can have got it. It does wait for a site whose links are only quiet, which may still get it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
