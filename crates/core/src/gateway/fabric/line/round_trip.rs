@@ -72,7 +72,7 @@ impl RoundTrip {
 
     /// Returns the shortest round trip of the last 30 to 60 minutes: that of the line with empty
     /// queues.
-    pub(super) fn floor(&self) -> Option<Duration> {
+    pub(crate) fn floor(&self) -> Option<Duration> {
         self.floors.into_iter().flatten().min()
     }
 

@@ -8,7 +8,10 @@ use antiphon_wire::{
 };
 use bytes::Bytes;
 
-use super::{Counting, LISTEN_MAX, census::Census};
+use super::{
+    Counting, LISTEN_MAX,
+    census::{Census, RoundTrip},
+};
 use crate::{
     CountBody, CountMessage, CountQuery, CountReport, Creator, Event, GatewayId, NamesRoute, Now,
     RegionId, RequestBody,
@@ -37,7 +40,11 @@ impl Counting {
             },
             reply_to: discovery.reply_to.clone(),
         };
-        let census = Census::new(view.now.mono, view.round_trip_to(region));
+        let round_trip = RoundTrip {
+            estimate: view.round_trip_to(region),
+            least: view.least_round_trip_to(region),
+        };
+        let census = Census::new(view.now.mono, round_trip);
         let searches = &mut self.searches;
         searches.open(discovery, &address, view.now.mono);
         searches.add_region(&discovery.request, region, census);

@@ -27,7 +27,7 @@ pub(super) type Reachable = BTreeSet<GatewayId>;
 pub(super) struct Census {
     /// The time at which the discovery was sent, on the monotonic clock.
     entered: Duration,
-    round_trip: Duration,
+    round_trip: RoundTrip,
     /// The age at which the region's receipt was first seen.
     confirmed: Option<Duration>,
     /// The age for which each unanswered query has ordered the count.
@@ -41,6 +41,15 @@ pub(super) struct Census {
     /// True if this gateway has passed on a reply from the region.
     has_passed_reply: bool,
     pub(super) calls: Calls,
+}
+
+/// The round trip to a region.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RoundTrip {
+    /// The expected time. It is too long if it comes from a route's cost, or from pings that loss has delayed.
+    pub(super) estimate: Duration,
+    /// The time that the network needs at least. It is zero if that was not measured.
+    pub(super) least: Duration,
 }
 
 #[derive(Debug)]
@@ -62,7 +71,7 @@ pub(super) struct Orders {
 }
 
 impl Census {
-    pub(super) fn new(entered: Duration, round_trip: Duration) -> Self {
+    pub(super) fn new(entered: Duration, round_trip: RoundTrip) -> Self {
         Self {
             entered,
             round_trip,
@@ -80,7 +89,8 @@ impl Census {
     pub(super) fn on_confirmed(&mut self, now: Duration) {
         let age = *self.confirmed.get_or_insert(now.saturating_sub(self.entered));
         // The estimate may come from a configured cost, which is not a time.
-        self.round_trip = self.round_trip.min(age);
+        self.round_trip.estimate = self.round_trip.estimate.min(age);
+        self.round_trip.least = self.round_trip.least.min(age);
     }
 
     pub(super) fn on_reply_passed(&mut self) {
@@ -141,8 +151,8 @@ impl Census {
         let is_on_its_way = |gateway: &GatewayId| {
             self.ordered.get(gateway).is_some_and(|ordered| {
                 // Without a receipt, the line may be dead, and a repetition would only queue up.
-                let is_late =
-                    self.confirmed.is_some() && *ordered + self.round_trip * 2 + RETRY <= age;
+                let is_late = self.confirmed.is_some()
+                    && *ordered + self.round_trip.estimate * 2 + RETRY <= age;
                 (due..=next).contains(ordered) && !is_late
             })
         };
@@ -213,12 +223,14 @@ impl Census {
     /// Returns the age at which a query would have to leave for its report to arrive just in time.
     /// Queries leave earlier, and wait at the other end.
     fn due(&self, listen: Duration) -> Duration {
-        let before_timeout = listen.saturating_sub(COUNT_MARGIN);
-        // A late receipt may mean that the nodes got the discovery late. They keep at least half of
-        // the timeout, and more if the client listens as long again as it has waited.
+        // After a late receipt, the client listens as long again, so that the nodes have time too.
         let confirmed = self.confirmed.unwrap_or_default();
-        let after_receipt = confirmed + confirmed.clamp(listen / 2, listen);
-        whole_millis(before_timeout.max(after_receipt).saturating_sub(self.round_trip))
+        let end = listen.max(confirmed + confirmed.min(listen));
+        let just_in_time = end.saturating_sub(self.round_trip.estimate + COUNT_MARGIN);
+        // The nodes keep half of the timeout from the moment at which they got the discovery, however
+        // late that was, and however wrong the estimate is. The client then waits for the report.
+        let earliest = (confirmed + listen / 2).saturating_sub(self.round_trip.least);
+        whole_millis(just_in_time.max(earliest))
     }
 
     fn valid_reports(&self, listen: Duration) -> Reports<'_> {

@@ -53,6 +53,17 @@ impl<'a> FabricView<'a> {
         trips.max().unwrap_or_default()
     }
 
+    /// Returns the shortest round trip that pings have measured to a region, or zero if one of its
+    /// gateways is reached without a direct link.
+    pub(crate) fn least_round_trip_to(self, region: &RegionId) -> Duration {
+        let gateways = self.adverts.database().gateways_of(region);
+        let trips = gateways.filter(|gateway| self.has_path_to(gateway)).map(|gateway| {
+            let direct = self.peers.get(gateway).filter(|peer| peer.works());
+            direct.and_then(|peer| peer.line().round_trip.floor()).unwrap_or_default()
+        });
+        trips.min().unwrap_or_default()
+    }
+
     /// Returns the cost of the link with a peer, or `None` if routes must not use it.
     pub(crate) fn adjacency_cost(self, peer: &Peer) -> Option<u32> {
         let extra = if peer.is_suspect() {

@@ -16,7 +16,7 @@ fn both() -> Reachable {
 
 /// Returns a census with a round trip of 100 ms, whose queries are on their way.
 fn ordered() -> Census {
-    let mut census = Census::new(ms(0), ms(100));
+    let mut census = Census::new(ms(0), RoundTrip { estimate: ms(100), least: ms(100) });
     let orders = census.order(LISTEN, &both(), ms(20));
     assert_eq!((orders.gateways.len(), orders.age, orders.wait), (2, DUE, ms(1730)));
     census
@@ -128,19 +128,24 @@ fn count_before_a_late_receipt_is_ordered_again() {
     census.on_confirmed(ms(3000));
 
     assert!(matches!(census.count(LISTEN, &both()), Count::Awaited(_)));
-    assert_eq!(census.order(LISTEN, &both(), ms(3000)).wait, ms(1900));
+    assert_eq!(census.order(LISTEN, &both(), ms(3000)).wait, DUE);
 }
 
 #[test]
 fn nodes_keep_half_of_the_timeout_however_late_the_discovery_arrives() {
     let one_way = ms(50);
-    for receipt in (100..5000).step_by(50).map(ms) {
-        let mut census = ordered();
-        census.on_confirmed(receipt);
+    let direct = RoundTrip { estimate: ms(100), least: ms(100) };
+    let lossy = RoundTrip { estimate: ms(640), least: ms(100) };
+    let behind_hub = RoundTrip { estimate: ms(5000), least: ms(0) };
+    for round_trip in [direct, lossy, behind_hub] {
+        for receipt in (100..5000).step_by(50).map(ms) {
+            let mut census = Census::new(ms(0), round_trip);
+            census.on_confirmed(receipt);
 
-        let delivered = receipt.saturating_sub(one_way);
-        let counted = census.due(LISTEN) + one_way;
-        assert!(counted >= delivered + LISTEN / 2, "receipt after {receipt:?}");
+            let delivered = receipt.saturating_sub(one_way);
+            let counted = census.due(LISTEN) + one_way;
+            assert!(counted >= delivered + LISTEN / 2, "{round_trip:?}, receipt after {receipt:?}");
+        }
     }
 }
 
