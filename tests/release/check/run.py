@@ -20,7 +20,7 @@ SHORTCUTS |= {"STEPS", "HOLD"}
 SHORTCUTS |= {"SCENARIO", "DEFECT", "LIAR_FROM", "LIAR_SEEDS", "MUTATIONS", "MUTATION_SEED"}
 # These would change the platform of the program.
 SHORTCUTS |= {"SYSROOT", "ARCH"}
-SHORTCUT_PREFIXES = ("TEST_FLAGS", "TEST_PROFILE", "CHAOS_", "SOAK_", "FUZZ_", "PROPTEST_", "CARGO_PROFILE_")
+SHORTCUT_PREFIXES = ("TEST_FLAGS", "TEST_PROFILE", "CHAOS_", "SHOP_", "SOAK_", "FUZZ_", "PROPTEST_", "CARGO_PROFILE_")
 # The exit codes of .ci/step.
 OUTCOMES: dict[int, results.Outcome] = {0: "passed", 77: "skipped"}
 
