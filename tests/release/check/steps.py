@@ -91,10 +91,11 @@ GATE = [
     # These two link the program again before they run it, so they cannot wait beside others.
     Step("test-rpm", Kind.NEEDS_QUIET, MACHINES, FABRIC, packs=True),
     Step("test-image", Kind.NEEDS_QUIET, MACHINES, FABRIC, packs=True),
+    # A JVM and a browser keep the cores busy, and their first runs install many packages.
+    Step("test-puppetdb", Kind.NEEDS_QUIET, {Area.PUPPETDB}, (PACKAGE_PROGRAM,), packs=True),
+    Step("test-console", Kind.NEEDS_QUIET, {Area.CONSOLE, Area.HARNESS}, RUST_FABRIC, packs=True),
     Step("test-package", Kind.WAITS, MACHINES, FABRIC, packs=True),
     Step("test-puppet", Kind.WAITS, MACHINES | {Area.PUPPET}, FABRIC, packs=True),
-    Step("test-puppetdb", Kind.WAITS, {Area.PUPPETDB}, (PACKAGE_PROGRAM,), packs=True),
-    Step("test-console", Kind.WAITS, {Area.CONSOLE, Area.HARNESS}, RUST_FABRIC, packs=True),
     Step("test-deploy", Kind.WAITS, CHART, FABRIC, packs=True),
     Step("test-chart-site", Kind.WAITS, CHART | {Area.CHORIA}, (PACKAGE_PROGRAM, CHORIA), packs=True),
     # The longest come first, so that none of them is left to run alone at the end.
