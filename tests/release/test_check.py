@@ -105,8 +105,8 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(self.check("--steps", "test-real", TEST_PROFILE="dev"), (0, [BUILD.name, "test-real"]))
 
     def test_selection_of_defects_and_seeds_does_not_reach_a_step(self):
-        self.recipe("sim", '[ -z "$DEFECT$LIAR_SEEDS" ]')
-        self.assertEqual(self.check("--steps", "sim", DEFECT="none", LIAR_SEEDS="1"), (0, ["sim"]))
+        self.recipe("sim", '[ -z "$DEFECT$LIAR_SEEDS$SHOP_SEEDS" ]')
+        self.assertEqual(self.check("--steps", "sim", DEFECT="none", LIAR_SEEDS="1", SHOP_SEEDS="0"), (0, ["sim"]))
 
     def test_selection_of_steps_does_not_reach_a_step(self):
         self.recipe("test-cluster", '[ -z "$STEPS" ]')
@@ -172,6 +172,11 @@ class ReleaseCheck(unittest.TestCase):
         while len(list(self.folder.glob(f"target/{pattern}"))) < count:
             self.assertLess(time.monotonic(), deadline, pattern)
             time.sleep(0.05)
+
+    def test_second_check_is_refused_while_one_runs(self):
+        self.recipe("sim", f"{sys.executable} -B -m check --steps test-rules 2>target/refusal; [ $? = 1 ]")
+        self.assertEqual(self.check("--steps", "sim"), (0, ["sim"]))
+        self.assertIn("another check is running", (self.folder / "target/refusal").read_text())
 
     def test_unknown_step_and_uncommitted_file_are_refused(self):
         self.assertEqual(self.check("--excuse", "fuz"), (2, []))

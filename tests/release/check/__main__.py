@@ -25,7 +25,7 @@ def main() -> int:
     group = PLATFORMS if options.platforms else GATE
 
     commit = current_commit()
-    results.FOLDER.mkdir(parents=True, exist_ok=True)
+    results.lock()
     if not SHIPPED.exists():
         results.forget(PACKAGE_PROGRAM)
     if options.steps:

@@ -1,8 +1,11 @@
 """The results of steps, which are kept so that a check can resume."""
 
+import fcntl
 import hashlib
 import json
+import os
 import subprocess
+import sys
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Literal
@@ -24,6 +27,15 @@ class Result:
     commit: str
     # The checksum of the files that the step depends on.
     inputs: str
+
+
+def lock() -> None:
+    """Creates the folder of results, and locks it until this process ends. Exits if another check has locked it."""
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    try:
+        fcntl.flock(os.open(FOLDER, os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        sys.exit("another check is running in this checkout: wait for it, or stop it")
 
 
 def git(*arguments: str) -> str:
