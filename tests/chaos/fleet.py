@@ -9,6 +9,7 @@ import json
 import os
 import random
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -61,6 +62,12 @@ def answer(client: Client, name: str, message: Message) -> None:
     client.publish(headers["reply-to"], transport(secure, {"mc_sender": name, **echoed}))
 
 
+def answer_as_signer(client: Client, name: str, message: Message) -> None:
+    """Answers a discovery for a server whose only agent is the service."""
+    if set(read(message)[1]["filter"]["agent"] or []) <= {"discovery", "signer"}:
+        answer(client, name, message)
+
+
 def announce(client: Client, kind: str, name: str, component: str = "server") -> str:
     """Publishes a lifecycle event, and returns its id."""
     key, protocol = os.urandom(16).hex(), f"io.choria.lifecycle.v1.{kind}"
@@ -78,6 +85,8 @@ class Fleet:
         self.clients: dict[str, Client] = {}
         self.nodes: dict[str, Client] = {}
         self.homes: dict[str, str] = {}
+        # Functions that see each request of a node. A second subscription would keep searches from ending early.
+        self.watchers: dict[str, Callable[[Message], None]] = {}
         self.services: dict[str, Client] = {}
         self.requests: dict[str, Request] = {}
         self.events: collections.Counter[tuple[str, str]] = collections.Counter()
@@ -110,9 +119,14 @@ class Fleet:
         self.homes[name] = region
         for collective in COLLECTIVES:
             for subject in (f"node.{name}", "broadcast.agent.rpcutil", "broadcast.agent.discovery"):
-                node.subscribe(f"{collective}.{subject}", functools.partial(answer, node, name))
+                node.subscribe(f"{collective}.{subject}", functools.partial(self.on_request, node, name))
         if not is_silent:
             announce(node, "startup", name)
+
+    def on_request(self, node: Client, name: str, message: Message) -> None:
+        if watcher := self.watchers.get(name):
+            watcher(message)
+        answer(node, name, message)
 
     async def start_service(self, region: str, component: str) -> None:
         if region in self.services:
@@ -122,6 +136,7 @@ class Fleet:
         host.subscribe(SERVICE, functools.partial(self.serve, region, host), "signer")
         if component == "server":
             host.subscribe(f"mcollective.node.{name}", lambda _: None)
+            host.subscribe("mcollective.broadcast.agent.discovery", functools.partial(answer_as_signer, host, name))
         announce(host, "startup", name, component)
 
     async def stop_service(self, region: str, *, is_killed: bool) -> None:

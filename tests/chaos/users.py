@@ -42,9 +42,7 @@ class Users:
         self.members = set(GATEWAYS)
         for region in GATEWAYS:
             self.prepare(region)
-            name = f"n1.{region}.example.net"
-            for subject in (f"node.{name}", "broadcast.agent.discovery", "broadcast.agent.rpcutil"):
-                fleet.nodes[name].subscribe(f"mcollective.{subject}", functools.partial(self.on_request, region))
+            fleet.watchers[f"n1.{region}.example.net"] = functools.partial(self.on_request, region)
 
     def prepare(self, region: str) -> None:
         name = f"user-{region}"
