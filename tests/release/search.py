@@ -116,7 +116,9 @@ def search_chaos(part: Part, options: argparse.Namespace) -> None:
 
 
 def search_inputs(part: Part, options: argparse.Namespace) -> None:
-    targets = subprocess.check_output([options.fuzzer], text=True).split()
+    # libFuzzer warns on standard error that it runs without a sanitizer.
+    with part.log.open("a") as log:
+        targets = subprocess.check_output([options.fuzzer], stderr=log, text=True).split()
     # One more turn is left for the time that the targets need to start and to end.
     turns = math.ceil(len(targets) / PROCESSORS) + 1
     # For libFuzzer, no seconds mean no limit.
