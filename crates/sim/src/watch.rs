@@ -176,7 +176,8 @@ impl std::fmt::Display for Violation {
 #[derive(Debug, Default)]
 pub struct Watch {
     violations: Vec<Violation>,
-    /// The violations that false drops explain. They have their own limit, so they displace no others.
+    /// The violations that lies explain which gateways cannot detect. They have their own limit, so they
+    /// displace no others.
     known: Vec<Violation>,
     false_drops: FalseDrops,
     regions: Vec<RegionId>,
@@ -269,7 +270,7 @@ impl Watch {
         &self.known
     }
 
-    fn violated_by_false_drop(&mut self, at: Duration, invariant: Invariant, what: String) {
+    fn violated_by_known_lie(&mut self, at: Duration, invariant: Invariant, what: String) {
         if self.known.len() < VIOLATIONS_MAX {
             self.known.push(Violation { at, invariant, what });
         }

@@ -21,8 +21,8 @@ pub struct Outcome {
     pub trace: u64,
     /// The violations of the invariants.
     pub violations: Vec<ViolationReport>,
-    /// The violations that a malicious region has caused by false reports of drops, which gateways
-    /// cannot prevent. They are not in `violations`.
+    /// The violations that a malicious region has caused by reporting false drops, or by claiming
+    /// another region's node. Gateways cannot detect these lies. They are not in `violations`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub known: Vec<ViolationReport>,
     /// The simulated duration.

@@ -40,6 +40,14 @@ pub(crate) struct Deliveries {
     informed: BTreeSet<Slot>,
 }
 
+/// A request that a node did not get, and whose records show no reason.
+struct Unexplained {
+    asked_at: Duration,
+    what: String,
+    /// True if hints have led the request to a malicious region instead.
+    is_attracted: bool,
+}
+
 impl Deliveries {
     /// Treats the next start of a host as its first one.
     pub(super) fn forget(&mut self, slot: Slot) {
@@ -91,6 +99,15 @@ impl Watch {
             && !self.separates(asked, region)
             && !self.membership.changed.contains(region)
             && !self.membership.changed.contains(&asked.region)
+    }
+
+    /// Returns true if hints have ruled out a node's region, and a malicious region has confirmed the request.
+    /// If that region claims to have the node, it looks like one with a namesake, and no second attempt follows.
+    fn has_attracted(&self, record: &RequestView, region: &RegionId) -> bool {
+        let has_confirmed =
+            |units: &RegionUnits| self.is_malicious(&units.region) && units.tally.delivered > 0;
+        record.kept_from.iter().any(|kept| kept.region == *region && kept.why == HINTED)
+            && record.sent.iter().any(has_confirmed)
     }
 
     /// Returns the nodes of other regions that were connected and have not received a request, with
@@ -167,19 +184,23 @@ impl World {
         let suspects = std::mem::take(&mut watch.deliveries.suspects);
         for number in suspects.into_iter().chain(checked + 1..=due) {
             self.inspect_answers(number);
-            let Some((asked_at, what)) = self.unexplained(number) else { continue };
+            let Some(Unexplained { asked_at, what, is_attracted }) = self.unexplained(number)
+            else {
+                continue;
+            };
             // After the end of the traffic, there is only one more check.
-            if number <= checked || asked_at + AGE * 2 <= now {
-                self.watch_mut().violated(now, Invariant::Delivery, what);
-            } else {
+            if number > checked && now < asked_at + AGE * 2 {
                 self.watch_mut().deliveries.suspects.push(number);
+            } else if is_attracted {
+                self.watch_mut().violated_by_known_lie(now, Invariant::Delivery, what);
+            } else {
+                self.watch_mut().violated(now, Invariant::Delivery, what);
             }
         }
     }
 
-    /// Returns the time of a request and a description, if a node did not get it and the records
-    /// show no reason.
-    fn unexplained(&self, number: u64) -> Option<(Duration, String)> {
+    /// Returns the fault if a node did not get a request, and the records show no reason.
+    fn unexplained(&self, number: u64) -> Option<Unexplained> {
         let watch = self.watch();
         let asked = watch.request(number).filter(|asked| !watch.is_malicious(&asked.region))?;
         let unreached = watch.unreached(asked);
@@ -194,13 +215,20 @@ impl World {
                     && !has_reason(record, region, &asked.whom)
             })
         };
-        let (node, region) = unreached.iter().find(is_unexplained)?;
+        let is_attracted = |region: &RegionId| {
+            records.iter().any(|(_, record)| watch.has_attracted(record, region))
+        };
+        // A known lie must not hide the fault of another node.
+        let (node, region) = unreached
+            .iter()
+            .filter(is_unexplained)
+            .min_by_key(|(_, region)| is_attracted(region))?;
         let (from, seconds) = (&asked.region, asked.at.as_secs_f64());
         let what = format!(
             "{node} in {region} did not get request {number}, sent in {from} at {seconds:.3} s, and \
              its record has no reason"
         );
-        Some((asked.at, what))
+        Some(Unexplained { asked_at: asked.at, what, is_attracted: is_attracted(region) })
     }
 
     /// Returns the records of the gateways that took a request from its broker. Returns `None` if

@@ -146,7 +146,7 @@ fn truthful(world: &mut World, living: &[(Slot, Snapshot)]) -> Vec<Found> {
                 "{published} units ({kind:?}) were published in {region}, but all except {perhaps} are reported as dropped"
             );
             if published <= perhaps + watch.false_drops.unrefuted(&region, kind, now) {
-                watch.violated_by_false_drop(now, Invariant::Truthful, what);
+                watch.violated_by_known_lie(now, Invariant::Truthful, what);
             } else {
                 found.push((Invariant::Truthful, what));
             }

@@ -134,7 +134,7 @@ impl Watch {
             }
         }
         for (at, what) in found {
-            self.violated_by_false_drop(at, Invariant::Verdict, what);
+            self.violated_by_known_lie(at, Invariant::Verdict, what);
         }
     }
 

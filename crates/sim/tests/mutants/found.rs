@@ -19,3 +19,12 @@ fn found_worlds_pass() {
         assert_eq!(try_malicious(seed).violations.first(), None, "seed {seed}: {about}");
     }
 }
+
+#[test]
+fn claim_to_a_node_that_has_just_connected_elsewhere_is_a_known_lie() {
+    let outcome = try_malicious(1_798_889_476);
+
+    assert_eq!(outcome.violations, []);
+    let [known] = outcome.known.as_slice() else { panic!("{:?}", outcome.known) };
+    assert_eq!(known.invariant, "delivery");
+}

@@ -205,7 +205,9 @@ fn a_malicious_region_harms_only_itself() {
             // `search.py` takes each line with "seed N: " for a finding.
             if let Some(last) = outcome.known.last() {
                 let count = outcome.known.len();
-                println!("known in world {seed}: false drops explain {count}, the last {last}");
+                println!(
+                    "known in world {seed}: undetectable lies explain {count}, the last {last}"
+                );
             }
             if let Some(first) = outcome.violations.first() {
                 println!("seed {seed}: {first}");
