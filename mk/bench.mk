@@ -50,14 +50,14 @@ bench-services: ## measure: Measure what service requests cost a broker with one
 bench-reach: ## measure: Measure the client's question to gateways: false alarms on slow lines, its time, a flood (root)
 	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
 	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/reach.py --nats-server "$$NATS_SERVER" \
-	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" --previous "$(or $(PREVIOUS),$$(.ci/earlier-release 1))"
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" --previous "$(or $(PREVIOUS),$$(.ci/earlier-release))"
 
 # The program that is built without PREVIOUS is not optimised. Without Go, Choria's client is left out.
 bench-missed: ## measure: Measure the time of commands, the names of missed nodes, and a search at a hub with 50 sites (root)
 	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
 	$(WITH_NATS) && { $(WITH_CHORIA) || [ $$? = 77 ]; } \
 	  && PYTHONPATH=tests/network python3 -B bench/missed.py --nats-server "$$NATS_SERVER" \
-	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" --previous "$(or $(PREVIOUS),$$(.ci/earlier-release 1))" \
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" --previous "$(or $(PREVIOUS),$$(.ci/earlier-release))" \
 	  $${CHORIA:+--choria "$$CHORIA"} $(MISSED_FLAGS)
 
 bench-group: ## measure: Measure what --group costs with 50,000 replies, and show its table for 300 and 5,000 (root)

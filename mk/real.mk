@@ -19,8 +19,13 @@ test-choria-smoke: program ## test: Run one short test with Choria's own program
 
 # PREVIOUS is the program of the last release. It is built from git unless it is given.
 test-upgrade: program ## test: Upgrade a fabric under load from the last release, and downgrade it
-	$(WITH_NATS) && PREVIOUS="$(or $(abspath $(PREVIOUS)),$$(.ci/earlier-release 1))" \
+	$(WITH_NATS) && PREVIOUS="$(or $(abspath $(PREVIOUS)),$$(.ci/earlier-release))" \
 	  && export PREVIOUS && $(IGNORED) ::upgrade:: --test-threads 1
+
+# The oldest release with which gateways link.
+OLDEST_RELEASE = 0.6.0
+test-outdated: program ## test: Link with the oldest supported release, and refuse an older gateway behind it
+	$(WITH_NATS) && OLDEST="$$(.ci/earlier-release $(OLDEST_RELEASE))" && export OLDEST && $(IGNORED) real::outdated::
 
 soak-real: program ## test: Run real fabrics under load for minutes
 	$(WITH_NATS) && $(IGNORED) ::soak:: --test-threads 1

@@ -26,4 +26,5 @@ build-choria:
 	.ci/choria
 
 build-previous:
-	.ci/earlier-release 1
+	.ci/earlier-release
+	.ci/earlier-release $(OLDEST_RELEASE)

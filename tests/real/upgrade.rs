@@ -1,35 +1,28 @@
 //! Tests with real gateways of earlier releases in the fabric of this build.
 
-use std::{
-    env, fs,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{env, fs, path::PathBuf, time::Duration};
 
-use antiphon_gateway::{Daemon, real_environment, stored_link_rules};
 use antiphon_lab::{pki::Profile, wait};
-use antiphon_tests::{Fabric, Load, program, run};
-use tokio::time::timeout;
+use antiphon_tests::{Fabric, Load, program};
 
 use crate::real::{
     lasting_halts::{at, until_halted},
     long::rolling::RATE,
 };
 
-/// The environment variable with the path of the previous release's `antiphon` binary.
-const PREVIOUS: &str = "PREVIOUS";
 const PATIENCE: Duration = Duration::from_secs(30);
 const GATEWAYS: [&str; 4] = ["eu-1", "eu-2", "us-1", "us-2"];
 
-fn program_in(variable: &str) -> PathBuf {
-    env::var_os(variable).unwrap_or_else(|| panic!("{variable} is the path of a program")).into()
+/// Returns the path of the previous release's `antiphon` binary.
+fn previous_program() -> PathBuf {
+    env::var_os("PREVIOUS").expect("PREVIOUS is the path of a program").into()
 }
 
 /// Under load, this tests every mixture of the two releases, within a region and between regions.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
 async fn an_upgrade_and_the_way_back_lose_and_double_nothing() {
-    let previous = program_in(PREVIOUS);
+    let previous = previous_program();
     let mut fabric = Fabric::up(|options| options.regions = 2).await;
     at(&fabric, "eu-1", "halt --caller choria=always --forever").await;
     for (what, to) in [("back", &previous), ("forth", &program())] {
@@ -68,7 +61,7 @@ async fn a_renewal_beside_the_previous_release_spreads_and_is_no_disagreement() 
     /// The time after which gateways report a difference, and a little more.
     const REPORTED: Duration = Duration::from_secs(65);
     const BOTH: [&str; 2] = ["eu-1", "us-1"];
-    let previous = program_in(PREVIOUS);
+    let previous = previous_program();
     let mut fabric = Fabric::up(|options| (options.regions, options.gateways) = (2, 1)).await;
     for gateway in BOTH {
         fabric.restart_as(gateway, &previous).await;
@@ -110,63 +103,4 @@ fn signatures_of_eu(fabric: &Fabric, gateway: &str) -> Vec<serde_json::Value> {
         .filter(|entry| entry["region"] == "eu")
         .map(|entry| entry["sealed"].clone())
         .collect()
-}
-
-/// Runs a gateway in this process, whose hello and adverts have the version 0.5.0.
-async fn start_outdated(file: &Path) -> Daemon {
-    let mut config = antiphon_gateway::config::check(file).unwrap();
-    config.core.contact.version = "0.5.0".to_owned();
-    let rules = stored_link_rules(&config).unwrap();
-    let mut environment = Box::pin(real_environment(&config, rules)).await.unwrap();
-    environment.state = None;
-    Box::pin(Daemon::start(config, environment)).await.unwrap()
-}
-
-/// `ap-1` dials `eu-1`, and its adverts also arrive there through `us-1`, which links with both.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
-async fn an_outdated_gateway_is_refused_with_advice_until_it_is_upgraded() {
-    const ADVICE: &str = "runs 0.5.0 or earlier: upgrade it to 0.6.0 first";
-    let mut fabric = Fabric::up(|options| (options.regions, options.gateways) = (3, 1)).await;
-    fabric.restart_as("us-1", &program_in(PREVIOUS)).await;
-    fabric.whole().await;
-    let seed = format!("localhost:{}", fabric.lab.gateway("us-1").unwrap().link().port());
-    let file = fabric.lab.gateway("ap-1").unwrap().config();
-    let mut settings: toml::Table = fs::read_to_string(file).unwrap().parse().unwrap();
-    settings["link"]["seeds"].as_array_mut().unwrap().push(seed.into());
-    fs::write(file, settings.to_string()).unwrap();
-    let file = file.to_owned();
-    fabric.lab.gateway_mut("ap-1").unwrap().process_mut().kill();
-    let outdated = start_outdated(&file).await;
-
-    for place in ["place=\"link\"", "place=\"advert\""] {
-        let labels = [place, "kind=\"version\""];
-        let refused = wait::until(PATIENCE, async || {
-            (fabric.metric("eu", "antiphon_identity_refusals_total", &labels).await > 0)
-                .then_some(())
-        });
-        assert!(refused.await.is_some(), "{place}");
-    }
-    let current = fabric.lab.gateway("eu-1").unwrap();
-    let log = fs::read_to_string(current.process().log()).unwrap();
-    assert!(log.contains(&format!("refused: ap-1 {ADVICE}")), "{log}");
-    let admin = current.admin();
-    let words_of = async |command: &str| {
-        let output = run(&[command, "--admin", &admin]).await;
-        String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ")
-    };
-    for command in ["status", "check"] {
-        let shown = words_of(command).await;
-        assert!(shown.contains(&format!("refuses ap-1, which {ADVICE}")), "{shown}");
-    }
-
-    run(&["drain", "--admin", &fabric.lab.gateway("ap-1").unwrap().admin()]).await;
-    timeout(2 * PATIENCE, outdated.wait()).await.unwrap().unwrap();
-    let upgraded = fabric.lab.gateway_mut("ap-1").unwrap();
-    upgraded.process_mut().replace_program(&program_in(PREVIOUS));
-    upgraded.start().await.unwrap();
-    fabric.whole().await;
-    let gone =
-        wait::until(PATIENCE, async || (!words_of("status").await.contains(ADVICE)).then_some(()));
-    assert!(gone.await.is_some(), "the advice outlasts the upgrade");
 }

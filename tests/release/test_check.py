@@ -84,7 +84,7 @@ class ReleaseCheck(unittest.TestCase):
     def test_change_repeats_only_the_steps_that_use_the_file(self):
         self.check()
         real = {"test", "test-real", "test-upgrade", "test-regions", "test-sites", "soak-real"}
-        real |= {"test-buckets", "test-choria", "test-causes"}
+        real |= {"test-buckets", "test-choria", "test-causes", "test-outdated"}
         self.assertEqual(self.repeated_after("tests/real/audit.rs"), real)
         self.assertEqual(self.repeated_after("tests/network/lines/site.py"), {"test-chaos", "test-network"})
         self.assertEqual(self.repeated_after("bench/README.md"), set())
@@ -130,7 +130,8 @@ class ReleaseCheck(unittest.TestCase):
     def test_failed_build_stops_only_the_steps_that_need_it(self):
         self.recipe("build-previous", "exit 1")
         self.recipe("build-choria", "exit 77")
-        self.assertEqual(self.check(), (1, [name for name in GATE_NAMES if name != "test-upgrade"]))
+        stopped = {"test-upgrade", "test-outdated"}
+        self.assertEqual(self.check(), (1, [name for name in GATE_NAMES if name not in stopped]))
         self.assertIn("test-upgrade: not run, because build-previous did not pass", self.output)
 
     def test_builds_come_first_and_only_steps_of_one_kind_overlap(self):
