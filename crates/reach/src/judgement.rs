@@ -80,7 +80,7 @@ enum Role {
     Addressed,
 }
 
-/// Whether a request can reach a region.
+/// The reachability of a region for a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Access {
     #[default]

@@ -176,7 +176,7 @@ impl std::fmt::Display for Violation {
 #[derive(Debug, Default)]
 pub struct Watch {
     violations: Vec<Violation>,
-    /// The violations that lies explain which gateways cannot detect. They have their own limit, so they
+    /// The violations caused by lies that gateways cannot detect. They have their own limit, so they
     /// displace no others.
     known: Vec<Violation>,
     false_drops: FalseDrops,
