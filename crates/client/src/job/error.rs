@@ -61,30 +61,6 @@ pub enum JobError {
         /// The time, in RFC 3339 format.
         at: String,
     },
-    /// The job has nothing left to do, and is too old to be continued.
-    #[error(
-        "job {name} expired at {at}; it is finished, so nothing was sent, and you can remove its cron entry; to run the action again, use a new name"
-    )]
-    FinishedAndExpired {
-        /// The name of the job.
-        name: String,
-        /// The time of its expiry, in RFC 3339 format.
-        at: String,
-    },
-    /// The job of `--from-job` may still make nodes run its action.
-    #[error("--from-job {name}: nothing was sent, because that job {reason}")]
-    StillActing {
-        /// The name of that job.
-        name: String,
-        /// The reason, for people.
-        reason: String,
-    },
-    /// The job of `--from-job` has no node to select.
-    #[error("--from-job {name}: that job has not succeeded on any node, so nothing was sent")]
-    NoSuccess {
-        /// The name of that job.
-        name: String,
-    },
     /// No job has this name.
     #[error("there is no job {name}; to list the jobs: antiphon jobs")]
     Unknown {
@@ -123,6 +99,30 @@ pub enum JobError {
     /// Neither `XDG_STATE_HOME` nor `HOME` is set.
     #[error("neither HOME nor XDG_STATE_HOME is set")]
     NoFolder,
+    /// The job has nothing left to do, and is too old to be continued.
+    #[error(
+        "job {name} expired at {at}; it is finished, so nothing was sent, and you can remove its cron entry; to run the action again, use a new name"
+    )]
+    FinishedAndExpired {
+        /// The name of the job.
+        name: String,
+        /// The time of its expiry, in RFC 3339 format.
+        at: String,
+    },
+    /// The job of `--from-job` may still make nodes run its action.
+    #[error("--from-job {name}: nothing was sent, because that job {reason}")]
+    StillActing {
+        /// The name of that job.
+        name: String,
+        /// The reason, for people.
+        reason: String,
+    },
+    /// The job of `--from-job` has no node to select.
+    #[error("--from-job {name}: that job has not succeeded on any node, so nothing was sent")]
+    NoSuccess {
+        /// The name of that job.
+        name: String,
+    },
 }
 
 impl JobError {
