@@ -178,7 +178,10 @@ async fn selection_narrows_every_format_but_hides_no_failed_or_silent_node() {
 
         assert_eq!((ended.code(), actions(&log) - before), (2, FLEET.len()), "{line}");
         assert!(ended.out.contains("db1.far.ap"), "{ended:?}");
-        assert!(["web", "bad", "no luck"].iter().all(|it| !ended.out.contains(it)), "{ended:?}");
+        assert!(["web", "no luck"].iter().all(|it| !ended.out.contains(it)), "{ended:?}");
+        // The request's random ID may contain these three letters, so compare whole words.
+        let mut words = ended.out.split(|it: char| !it.is_alphanumeric());
+        assert!(words.all(|word| word != "bad"), "{ended:?}");
         assert!(ended.err.contains("warning: bad failed: no luck\n"), "{ended:?}");
         assert!(
             ended.out.contains("mute") || ended.err.contains("no reply from mute"),
@@ -230,7 +233,7 @@ async fn except_refuses_a_selection_of_the_same_action() {
         assert_eq!(same.code(), 64);
         assert!(one_line(&same.result.unwrap_err()).contains("--show-if"));
         assert_eq!(actions(&log) - before, FLEET.len() - 1);
-        assert!(!other.out.contains("db1"), "{other:?}");
+        assert!(!other.out.contains("db1.far.ap"), "{other:?}");
     }
 }
 
