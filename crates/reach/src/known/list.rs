@@ -114,13 +114,16 @@ impl List {
     }
 
     /// Returns true if at least half of a server's connected nodes are silent. Returns `None` if only
-    /// names could show that, and the client has none.
+    /// names could show that, and the client has none that fit the tally.
     pub(super) fn lacks_a_server(&self, answered: &Answered<'_>) -> Option<bool> {
         let Some(names) = self.names() else { return self.is_matched(answered).then_some(false) };
-        Some(names.servers.values().any(|server| {
+        let lacks_one = names.servers.values().any(|server| {
             let silent = server.names.iter().filter(|node| answered.lacks(node)).count() as u64;
             silent > 0 && silent * 2 >= server.connected
-        }))
+        });
+        // The names come after the report, so they may already omit a server whose loss was not reported.
+        let have_more_left = names.absent.len() as u64 > self.tally.absent;
+        (lacks_one || !have_more_left).then_some(lacks_one)
     }
 
     /// Returns true if the tally alone shows that no node was missed.

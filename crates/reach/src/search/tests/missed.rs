@@ -13,6 +13,8 @@ struct Node {
     name: String,
     /// The entry in the list, where `Silent` means a connected node.
     listed: Option<Absence>,
+    /// True if it is connected in the tally, but no longer in the names.
+    leaves_after_tally: bool,
     server: &'static str,
     answers_after_ms: Option<u64>,
     matches: bool,
@@ -24,6 +26,7 @@ fn up(name: &str) -> Node {
     Node {
         name: name.to_owned(),
         listed: Some(Absence::Silent),
+        leaves_after_tally: false,
         server: "a",
         answers_after_ms: Some(10),
         matches: true,
@@ -197,6 +200,7 @@ impl Region {
         for node in later.iter().take(PAGE_LEN) {
             page.continues_after = (later.len() > PAGE_LEN).then(|| node.name.clone());
             match node.listed {
+                _ if node.leaves_after_tally => page.disconnected.push(node.name.clone()),
                 Some(Absence::Disconnected) => page.disconnected.push(node.name.clone()),
                 Some(Absence::Stopped) => page.stopped.push(node.name.clone()),
                 Some(Absence::Silent) if query.answered.is_some() => {
@@ -374,6 +378,19 @@ fn dead_sibling_is_a_doubt_unless_most_nodes_of_each_server_answer() {
             assert_eq!(region.search(&filter, Thoroughness::Numbers).is_partial(), is_in_doubt);
         }
     }
+}
+
+#[test]
+fn dead_sibling_is_a_doubt_if_nodes_leave_the_list_between_the_report_and_the_names() {
+    let leaving = Node { server: "b", leaves_after_tally: true, ..down("c", Absence::Silent) };
+    let mut region = region([up("a"), up("b"), leaving]);
+    region.report.is_local = true;
+    assert!(!region.ping_all().is_partial());
+
+    region.report.lost_sibling = Some("us-3".to_owned());
+
+    let run = region.ping_all();
+    assert_eq!((run.named(), run.is_partial()), (vec![("c", Absence::Disconnected)], true));
 }
 
 #[test]
