@@ -229,7 +229,10 @@ impl Gateway {
                 self.on_attendance_checked(check, servers)
             }
             Event::ServicesFound(services) => self.hints.on_services_found(services, self.now),
-            Event::NodesListed(list) => self.nodes.on_listed(list),
+            Event::NodesListed(list) => {
+                self.nodes.on_listed(list);
+                self.siblings.on_nodes_listed(self.nodes.has_unread_server());
+            }
             Event::DisconnectedCounted(_) => {}
             Event::BeaconHeard(beacon) => {
                 let change = self.siblings.on_beacon(beacon, view!(self), &mut self.actions);

@@ -11,7 +11,8 @@ use crate::model::id::GatewayId;
 #[serde(default)]
 pub struct BrokerTroubles {
     /// The gateways with a dead connection that the broker may still hold. It keeps giving them their
-    /// share of the clients' requests and of the nodes' answers.
+    /// share of the clients' requests and of the nodes' answers. If a server may have died with such a
+    /// gateway, it stays here until the list of nodes has caught up.
     pub lost_gateways: BTreeSet<GatewayId>,
     /// The monitored servers that run without their routes.
     pub split_servers: BTreeSet<String>,

@@ -34,6 +34,7 @@ impl NodeList {
                 || self.nodes.len() >= self.nodes_max
                 || self.counts.omitted > 0,
             is_starting: is_unread || self.is_starting(now.mono),
+            has_unread_server: !self.cluster.is_whole(),
             ..NodeSummary::default()
         };
         let mut groups: BTreeMap<&Profile, (Tally, u64)> = BTreeMap::new();

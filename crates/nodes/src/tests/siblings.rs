@@ -260,11 +260,12 @@ fn nodes_of_a_machine_without_power_are_absent_when_its_routes_end() {
     region.stop(2);
     region.run(90);
     assert_eq!(region.summary().connected, 3);
+    assert!(region.summary().has_unread_server);
 
     region.machines[2].server = None;
     region.run(2);
     assert_eq!(region.absent().disconnected, ["c"]);
-    assert!(!region.summary().is_partial);
+    assert!(!region.summary().is_partial && !region.summary().has_unread_server);
 
     region.connect("c", 1);
     region.run(2);

@@ -75,6 +75,11 @@ impl KnownNodes {
         self.repliers.are_expected(collective)
     }
 
+    /// See [`NodeSummary::has_unread_server`].
+    pub(crate) fn has_unread_server(&self) -> bool {
+        self.list.as_ref().is_some_and(|list| list.has_unread_server)
+    }
+
     pub(crate) fn task(&self) -> &Task {
         &self.task
     }

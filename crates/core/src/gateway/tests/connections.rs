@@ -1,7 +1,7 @@
 //! Siblings that fall silent on the broker.
 
 use super::*;
-use crate::BrokerPing;
+use crate::{BrokerPing, NodeSummary};
 
 fn sibling() -> GatewayId {
     "eu-2".parse().unwrap()
@@ -50,6 +50,45 @@ fn sibling_is_lost_for_as_long_as_the_broker_holds_its_connection() {
     assert!(is_lost_after(&mut bench, 5, &[BrokerPing::Handled]));
     assert!(is_lost_after(&mut bench, 600, &[BrokerPing::Handled]));
     assert!(!is_lost_after(&mut bench, 1, &[BrokerPing::NoSubscriber, BrokerPing::Handled]));
+}
+
+/// Returns `eu-1` just after the broker has dropped `eu-2`, whose server is still in the list.
+fn after_power_cut() -> Bench {
+    let mut bench = with_sibling();
+    let mut config = Box::new(bench.gateway.config.clone());
+    config.hints.monitors = true;
+    bench.handle(Event::Reconfigured { config });
+    let list = NodeSummary { connected: 9, has_unread_server: true, ..NodeSummary::default() };
+    bench.handle(Event::NodesListed(Some(list)));
+    assert!(is_lost_after(&mut bench, 40, &[BrokerPing::Handled]));
+    assert!(is_lost_after(&mut bench, 1, &[BrokerPing::NoSubscriber, BrokerPing::Handled]));
+    bench
+}
+
+#[test]
+fn dropped_sibling_is_lost_until_the_list_shows_the_loss_of_its_nodes() {
+    let mut bench = after_power_cut();
+
+    let list = NodeSummary { vanished: 9, ..NodeSummary::default() };
+    bench.handle(Event::NodesListed(Some(list)));
+
+    let troubles = bench.gateway.troubles(bench.gateway.region());
+    assert!(troubles.lost_gateways.is_empty() && troubles.node_loss.is_some(), "{troubles:?}");
+}
+
+#[test]
+fn dropped_sibling_whose_server_stays_unread_is_lost_for_half_a_minute() {
+    let mut bench = after_power_cut();
+    let refused = [BrokerPing::NoSubscriber, BrokerPing::Handled];
+    assert!(is_lost_after(&mut bench, 29, &refused));
+    assert!(!is_lost_after(&mut bench, 1, &refused));
+}
+
+#[test]
+fn dropped_sibling_whose_host_closes_the_link_is_no_longer_lost() {
+    let mut bench = after_power_cut();
+    bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
+    assert!(!is_lost_after(&mut bench, 0, &[]));
 }
 
 #[test]

@@ -20,6 +20,8 @@ pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 const SPLIT_AFTER: Duration = Duration::from_secs(2);
 /// The longest time for which a broker with default settings holds a dead connection.
 const HELD_MAX: Duration = Duration::from_secs(8 * 60);
+/// The longest time that the list of nodes gets to notice that a server has left the cluster.
+const LIST_LAG_MAX: Duration = Duration::from_secs(30);
 
 /// The state of the pings through the broker.
 #[derive(Debug, Default)]
@@ -29,7 +31,9 @@ pub(super) struct Pings {
     unproven: BTreeSet<GatewayId>,
     /// True once the driver has subscribed to pings on the current connection.
     pub(super) can_ping: bool,
-    /// The task that reviews the connections. Depends on beacons, pings, links and adverts.
+    /// See [`crate::NodeSummary::has_unread_server`].
+    has_unread_server: bool,
+    /// The task that reviews the connections. Depends on these fields, beacons, pings, links and adverts.
     pub(super) task: Task,
 }
 
@@ -74,6 +78,8 @@ pub(super) struct Watched {
     incarnation: Option<Incarnation>,
     /// When its link fell silent, unless its host has closed it since.
     silent_since: Option<Duration>,
+    /// When the broker dropped its connection, if it was lost until then.
+    dropped_at: Option<Duration>,
     /// True if the broker has found no subscriber for the ping that it is handling.
     is_ping_refused: bool,
     next_ping: Duration,
@@ -189,6 +195,13 @@ impl Siblings {
         });
     }
 
+    pub(crate) fn on_nodes_listed(&mut self, has_unread_server: bool) {
+        if self.pings.has_unread_server != has_unread_server {
+            self.pings.has_unread_server = has_unread_server;
+            self.pings.task.wake();
+        }
+    }
+
     pub(crate) fn watches_connection_of(&self, gateway: &GatewayId) -> bool {
         self.records.connection(gateway).is_some()
     }
@@ -273,7 +286,10 @@ impl Siblings {
                 review.pings.push(gateway.clone());
             }
             deadlines.extend(watched.discoveries.next_ping());
-            watched.report(gateway, signs, &mut review.troubles);
+            let awaits_list =
+                watched.awaits_list_until(now).filter(|_| self.pings.has_unread_server);
+            deadlines.extend(awaits_list);
+            watched.report(gateway, signs, awaits_list.is_some(), &mut review.troubles);
             if *gateway != config.gateway
                 && watched.may_be_connected()
                 && watched.takes_messages(signs)
@@ -316,6 +332,7 @@ impl Watched {
             earlier_held_until: None,
             incarnation: None,
             silent_since: None,
+            dropped_at: None,
             is_ping_refused: false,
             next_ping: now,
             was_absent: false,
@@ -436,6 +453,7 @@ impl Watched {
             }
             State::Dropped { was_lost } => {
                 self.state = State::Absent { since: claims_broker.then_some(now) };
+                self.dropped_at = was_lost.then_some(now);
                 // A sibling that still runs reports the end of its connection itself.
                 let has_died = self.joined.is_some() && !is_linked && !signs.leaves;
                 return (was_lost || has_died) && self.takes_messages(signs);
@@ -459,9 +477,28 @@ impl Watched {
         has_returned || matches!(self.state, State::Absent { since: Some(_) })
     }
 
-    fn report(&self, gateway: &GatewayId, signs: Signs, troubles: &mut BrokerTroubles) {
+    /// Returns the time until which it stays lost after the broker has dropped it, if a server is unread.
+    ///
+    /// If its machine had a server too, the cluster drops both at once. The list needs some seconds
+    /// to show the lost nodes. In between, nothing would tell clients that the region is in doubt.
+    fn awaits_list_until(&self, now: Duration) -> Option<Duration> {
+        let until = self.dropped_at? + LIST_LAG_MAX;
+        let is_away = matches!(self.state, State::Absent { .. }) && self.silent_since.is_some();
+        (is_away && now < until).then_some(until)
+    }
+
+    fn report(
+        &self,
+        gateway: &GatewayId,
+        signs: Signs,
+        awaits_list: bool,
+        troubles: &mut BrokerTroubles,
+    ) {
         let names = match self.state {
             State::Lost { .. } if self.takes_messages(signs) => &mut troubles.lost_gateways,
+            State::Absent { .. } if awaits_list && self.takes_messages(signs) => {
+                &mut troubles.lost_gateways
+            }
             // The link of a frozen sibling counts as working until its timeout, but is not heard.
             State::Absent { since: Some(since) }
                 if signs.link_heard > Some(since + SPLIT_AFTER) =>
