@@ -30,7 +30,7 @@ pub struct NodeSummary {
     pub is_partial: bool,
     /// True if the gateway has just started, so that its siblings may know of further stops.
     pub is_starting: bool,
-    /// True if no gateway reads one of the servers now. Its nodes count as they were last seen.
+    /// True if there is a server that no gateway reads now. Its nodes count as they were last seen.
     pub has_unread_server: bool,
 }
 

@@ -122,8 +122,8 @@ impl List {
             silent > 0 && silent * 2 >= server.connected
         });
         // The names come after the report, so they may already omit a server whose loss was not reported.
-        let have_more_left = names.absent.len() as u64 > self.tally.absent;
-        (lacks_one || !have_more_left).then_some(lacks_one)
+        let has_new_absences = names.absent.len() as u64 > self.tally.absent;
+        (lacks_one || !has_new_absences).then_some(lacks_one)
     }
 
     /// Returns true if the tally alone shows that no node was missed.

@@ -18,6 +18,15 @@ fn with_sibling() -> Bench {
     bench
 }
 
+/// Returns `eu-1`, which knows `eu-2` but has never had a link to it, as after a restart.
+fn with_unlinked_sibling() -> Bench {
+    let mut bench = Bench::unlinked(config("eu", "eu-1"));
+    bench.handle(Event::BrokerPing(BrokerPing::Subscribed));
+    bench.handle(Event::BrokerPing(BrokerPing::NoSubscriber("eu-1".parse().unwrap())));
+    bench.handle(Event::BeaconHeard(testing::beacon("eu", "eu-2", at(0).unix)));
+    bench
+}
+
 /// Lets time pass in which the link is silent, and each ping has these results. Returns true if the
 /// sibling then counts as lost.
 fn is_lost_after(bench: &mut Bench, seconds: u64, results: &[fn(GatewayId) -> BrokerPing]) -> bool {
@@ -52,22 +61,21 @@ fn sibling_is_lost_for_as_long_as_the_broker_holds_its_connection() {
     assert!(!is_lost_after(&mut bench, 1, &[BrokerPing::NoSubscriber, BrokerPing::Handled]));
 }
 
-/// Returns `eu-1` just after the broker has dropped `eu-2`, whose server is still in the list.
-fn after_power_cut() -> Bench {
-    let mut bench = with_sibling();
+/// Lets the broker drop `eu-2` after these seconds, while its server is still in the list.
+fn after_power_cut(mut bench: Bench, seconds: u64) -> Bench {
     let mut config = Box::new(bench.gateway.config.clone());
     config.hints.monitors = true;
     bench.handle(Event::Reconfigured { config });
     let list = NodeSummary { connected: 9, has_unread_server: true, ..NodeSummary::default() };
     bench.handle(Event::NodesListed(Some(list)));
-    assert!(is_lost_after(&mut bench, 40, &[BrokerPing::Handled]));
+    assert!(is_lost_after(&mut bench, seconds, &[BrokerPing::Handled]));
     assert!(is_lost_after(&mut bench, 1, &[BrokerPing::NoSubscriber, BrokerPing::Handled]));
     bench
 }
 
 #[test]
 fn dropped_sibling_is_lost_until_the_list_shows_the_loss_of_its_nodes() {
-    let mut bench = after_power_cut();
+    let mut bench = after_power_cut(with_sibling(), 40);
 
     let list = NodeSummary { vanished: 9, ..NodeSummary::default() };
     bench.handle(Event::NodesListed(Some(list)));
@@ -78,15 +86,19 @@ fn dropped_sibling_is_lost_until_the_list_shows_the_loss_of_its_nodes() {
 
 #[test]
 fn dropped_sibling_whose_server_stays_unread_is_lost_for_half_a_minute() {
-    let mut bench = after_power_cut();
     let refused = [BrokerPing::NoSubscriber, BrokerPing::Handled];
-    assert!(is_lost_after(&mut bench, 29, &refused));
-    assert!(!is_lost_after(&mut bench, 1, &refused));
+    for (bench, seconds) in
+        [(with_sibling(), 40), (with_sibling(), 600), (with_unlinked_sibling(), 40)]
+    {
+        let mut bench = after_power_cut(bench, seconds);
+        assert!(is_lost_after(&mut bench, 29, &refused), "{seconds}");
+        assert!(!is_lost_after(&mut bench, 1, &refused), "{seconds}");
+    }
 }
 
 #[test]
 fn dropped_sibling_whose_host_closes_the_link_is_no_longer_lost() {
-    let mut bench = after_power_cut();
+    let mut bench = after_power_cut(with_sibling(), 40);
     bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
     assert!(!is_lost_after(&mut bench, 0, &[]));
 }

@@ -20,7 +20,7 @@ pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 const SPLIT_AFTER: Duration = Duration::from_secs(2);
 /// The longest time for which a broker with default settings holds a dead connection.
 const HELD_MAX: Duration = Duration::from_secs(8 * 60);
-/// The longest time that the list of nodes gets to notice that a server has left the cluster.
+/// The longest wait for the list of nodes to notice that a server has left the cluster.
 const LIST_LAG_MAX: Duration = Duration::from_secs(30);
 
 /// The state of the pings through the broker.
@@ -78,6 +78,8 @@ pub(super) struct Watched {
     incarnation: Option<Incarnation>,
     /// When its link fell silent, unless its host has closed it since.
     silent_since: Option<Duration>,
+    /// True if its host has closed its link, which shows that the machine has power.
+    is_closed_by_host: bool,
     /// When the broker dropped its connection, if it was lost until then.
     dropped_at: Option<Duration>,
     /// True if the broker has found no subscriber for the ping that it is handling.
@@ -186,6 +188,7 @@ impl Siblings {
     pub(crate) fn on_link_closed(&mut self, gateway: &GatewayId, now: Duration) {
         self.change_watch(gateway, |watched| {
             watched.silent_since = None;
+            watched.is_closed_by_host = true;
             watched.next_ping = now;
             watched.begin_pings();
             if let State::Lost { until } = &mut watched.state {
@@ -286,8 +289,11 @@ impl Siblings {
                 review.pings.push(gateway.clone());
             }
             deadlines.extend(watched.discoveries.next_ping());
-            let awaits_list =
-                watched.awaits_list_until(now).filter(|_| self.pings.has_unread_server);
+            // If a sibling's machine had a server too, the cluster drops both at once, but the list needs
+            // some seconds to show the lost nodes. So the sibling stays lost, and clients stay in doubt.
+            let awaits_list = watched
+                .end_of_wait_for_list(signs, now)
+                .filter(|_| self.pings.has_unread_server && *gateway != config.gateway);
             deadlines.extend(awaits_list);
             watched.report(gateway, signs, awaits_list.is_some(), &mut review.troubles);
             if *gateway != config.gateway
@@ -306,7 +312,7 @@ impl Siblings {
                     }
                 }
                 deadlines.push(watched.next_ping);
-            } else if !signs.has_broker {
+            } else if !signs.has_broker && awaits_list.is_none() {
                 // The watch of a dead gateway stays until its advert expires, which would begin a new one.
                 record.connection = None;
             }
@@ -332,6 +338,7 @@ impl Watched {
             earlier_held_until: None,
             incarnation: None,
             silent_since: None,
+            is_closed_by_host: false,
             dropped_at: None,
             is_ping_refused: false,
             next_ping: now,
@@ -435,6 +442,7 @@ impl Watched {
         let is_linked = signs.link_heard.is_some();
         let claims_broker = is_linked && signs.has_broker;
         self.silent_since = self.silent_since.filter(|_| !is_linked);
+        self.is_closed_by_host &= !is_linked;
         match self.state {
             State::Alive if self.beacon_deadline(config) <= now => self.begin_pings(),
             // Pings have no result here, so only the link shows what has happened.
@@ -477,14 +485,13 @@ impl Watched {
         has_returned || matches!(self.state, State::Absent { since: Some(_) })
     }
 
-    /// Returns the time until which it stays lost after the broker has dropped it, if a server is unread.
-    ///
-    /// If its machine had a server too, the cluster drops both at once. The list needs some seconds
-    /// to show the lost nodes. In between, nothing would tell clients that the region is in doubt.
-    fn awaits_list_until(&self, now: Duration) -> Option<Duration> {
-        let until = self.dropped_at? + LIST_LAG_MAX;
-        let is_away = matches!(self.state, State::Absent { .. }) && self.silent_since.is_some();
-        (is_away && now < until).then_some(until)
+    /// Returns the end of [`LIST_LAG_MAX`], if the broker has just dropped it and its machine may be down.
+    fn end_of_wait_for_list(&self, signs: Signs, now: Duration) -> Option<Duration> {
+        let end = self.dropped_at? + LIST_LAG_MAX;
+        let may_be_down = matches!(self.state, State::Absent { .. })
+            && signs.link_heard.is_none()
+            && !self.is_closed_by_host;
+        (may_be_down && now < end).then_some(end)
     }
 
     fn report(
