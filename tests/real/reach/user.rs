@@ -67,7 +67,10 @@ impl User {
         fs::set_permissions(fabric.folder(), Permissions::from_mode(0o711)).unwrap();
         let copy = |file: &Path| {
             let copy = home.join(file.file_name().unwrap());
-            fs::copy(file, &copy).unwrap();
+            // If this process wrote the program, another test's child could inherit the open file.
+            // Starting the copy would then fail with "Text file busy".
+            let copied = std::process::Command::new("cp").arg(file).arg(&copy).status().unwrap();
+            assert!(copied.success());
             chown(&copy, Some(NOBODY), None).unwrap();
             copy
         };
