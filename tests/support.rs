@@ -44,6 +44,20 @@ fn folder_is_kept_with_the_load_only_after_a_failure() {
     fs::remove_dir_all(kept).unwrap();
 }
 
+#[test]
+fn panic_in_a_log_fails_a_test_that_would_pass() {
+    let folder = Folder::create();
+    let kept = PathBuf::from(folder.path());
+    let log = "ready\n\nthread 'tokio-runtime-worker' (7) panicked at src/link.rs:1:1:\nplanted\n";
+    fs::create_dir(kept.join("eu")).unwrap();
+    fs::write(kept.join("eu/eu-1.log"), log).unwrap();
+
+    assert!(thread::spawn(move || drop(folder)).join().is_err());
+
+    assert_eq!(fs::read_to_string(kept.join("eu/eu-1.log")).unwrap(), log);
+    fs::remove_dir_all(kept).unwrap();
+}
+
 /// Returns true if another test would get this turn without waiting.
 fn is_free<F: Future<Output = Turn>>(turn: impl FnOnce() -> F + Send + 'static) -> bool {
     thread::spawn(|| turn().now_or_never().is_some()).join().unwrap()
