@@ -17,9 +17,8 @@ use antiphon_lab::{
     pki::{Pki, Profile},
     ports, wait,
 };
-use antiphon_tests::workspace_root;
+use antiphon_tests::{Folder, workspace_root};
 use serde_json::Value;
-use tempfile::TempDir;
 
 /// The time limit for each operation of a test.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
@@ -34,7 +33,7 @@ static VERSION: LazyLock<String> =
 
 /// A running server. It stops when this is dropped.
 pub(crate) struct Vault {
-    folder: TempDir,
+    folder: Folder,
     port: u16,
     process: Child,
     root: String,
@@ -53,7 +52,7 @@ impl Vault {
 
     /// Starts a server and unseals it.
     pub(crate) async fn bare() -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = Folder::create();
         let pki = Pki::create(&folder.path().join("tls")).unwrap();
         pki.issue(&[Profile::broker("vault")], &|_| ()).unwrap();
         let (port, process) = start(folder.path(), &pki);
@@ -218,7 +217,7 @@ impl Vault {
     }
 
     fn log(&self) -> String {
-        fs::read_to_string(self.folder().join("log")).unwrap_or_default()
+        fs::read_to_string(self.folder().join("server.log")).unwrap_or_default()
     }
 }
 
@@ -281,7 +280,7 @@ api_addr = "https://localhost:{port}"
 "#
     );
     fs::write(folder.join("server.hcl"), config).unwrap();
-    let log = fs::File::create(folder.join("log")).unwrap();
+    let log = fs::File::create(folder.join("server.log")).unwrap();
     let mut command = Command::new(program());
     command.arg("server").arg("-config").arg(folder.join("server.hcl"));
     command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);

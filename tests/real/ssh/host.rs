@@ -11,8 +11,7 @@ use std::{
 };
 
 use antiphon_lab::{Manifest, ports, wait};
-use antiphon_tests::{Fabric, program};
-use tempfile::TempDir;
+use antiphon_tests::{Fabric, Folder, program};
 use tokio::{
     process::{Child, Command},
     time::timeout,
@@ -22,7 +21,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(super) struct Host {
     pub(super) fabric: Fabric,
-    folder: TempDir,
+    folder: Folder,
     _sshd: Child,
 }
 
@@ -45,9 +44,9 @@ impl Host {
                 toml::from_str("[audit]\nfile = 'audit-{gateway}.jsonl'").unwrap();
         })
         .await;
-        let folder = tempfile::tempdir().unwrap();
+        let folder = Folder::create();
         let mut sshd = Command::new("unshare");
-        sshd.args(["--mount", "sh", "-c", include_str!("host.sh")]).current_dir(&folder);
+        sshd.args(["--mount", "sh", "-c", include_str!("host.sh")]).current_dir(folder.path());
         sshd.env("PORT", ports::free().unwrap().to_string()).env("SETTINGS", settings);
         sshd.env("PROGRAM", program()).env("SOCKET", socket_of(&fabric));
         sshd.stdin(Stdio::null()).stderr(fs::File::create(folder.path().join("sshd.log")).unwrap());
@@ -86,7 +85,7 @@ impl Host {
     /// Returns a command that runs a line in the user's shell, without a terminal.
     pub(super) fn shell(&self, line: &str) -> Command {
         let mut shell = Command::new("setsid");
-        shell.args(["sh", "-c", line]).current_dir(&self.folder).env_clear();
+        shell.args(["sh", "-c", line]).current_dir(self.folder.path()).env_clear();
         shell.env("PATH", format!("{}:/usr/bin:/bin", self.path("bin").display()));
         shell.env("HOME", self.folder.path()).env("TEST_HOST", self.folder.path());
         shell.env("TMPDIR", self.folder.path()).stdin(Stdio::null()).kill_on_drop(true);
