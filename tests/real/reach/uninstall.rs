@@ -3,7 +3,7 @@
 use std::{os::unix::fs::symlink, process::Stdio};
 
 use antiphon_lab::{names::USER, wait};
-use antiphon_tests::{Fabric, program};
+use antiphon_tests::{Fabric, assert_no_crash, program};
 use tokio::{process::Command, time::timeout};
 
 use super::{GATEWAYS, PATIENCE, user::User};
@@ -21,6 +21,7 @@ async fn shell(user: &User, script: &str) -> Option<String> {
     shell.args(["-ec", script]).current_dir(user.home()).stdin(Stdio::null()).env_clear();
     shell.env("PATH", "/usr/bin:/bin").env("HOME", user.home()).env("MCOLLECTIVE_CERTNAME", USER);
     let output = timeout(PATIENCE, shell.kill_on_drop(true).output()).await.expect(script).unwrap();
+    assert_no_crash(&output);
     output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
 }
 
