@@ -126,6 +126,9 @@ func watch(ctx context.Context, fw *choria.Framework) error {
 // Fails unless the key "version" of the bucket CONFIG has another revision than at the last call.
 // This stands in for Choria's kv watcher with on_matching_update, which needs more modules.
 func changed(ctx context.Context, fw *choria.Framework, file string) error {
+	// A test that kills the node leaves this command behind, and Choria would try to connect for ever.
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
 	bucket, err := fw.KV(ctx, nil, "CONFIG", false)
 	if err != nil {
 		return err
