@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -73,6 +74,7 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(self.check("--excuse", "test-real"), (1, ["sim", "test-real"]))
         self.assertEqual(self.check("--excuse", "test-real", "sim")[0], 0)
         self.assertRegex(self.output, r"sim +skipped, excused")
+        self.assertIn("is ready for a release, except for these excused steps: sim, test-real", self.output)
 
     def repeated_after(self, path):
         """Changes a file. Returns the steps that run again, without those that read the whole tree."""
@@ -167,6 +169,28 @@ class ReleaseCheck(unittest.TestCase):
         self.assertNotIn("Traceback", process.communicate(timeout=60)[1])
         self.assertEqual(process.returncode, 130)
         self.wait_for_files("*.ended", len(names))
+
+    def hang_up_during_a_step(self, hangup):
+        """Starts a check with this handling of SIGHUP, and sends it that signal. Returns the process."""
+        ends = "trap 'touch target/sim.ended; exit' TERM"
+        self.recipe("sim", f"{ends}; touch target/sim.began; until [ -e target/go ]; do sleep 0.05; done")
+        command = ["env", f"--{hangup}-signal=HUP", sys.executable, "-B", "-m", "check", "--steps", "sim"]
+        environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/release")}
+        quiet = subprocess.DEVNULL
+        process = subprocess.Popen(command, cwd=self.folder, env=environment, stdout=quiet, stderr=quiet)
+        self.addCleanup(process.terminate)
+        self.wait_for_files("sim.began", 1)
+        process.send_signal(signal.SIGHUP)
+        return process
+
+    def test_closed_terminal_ends_the_running_step(self):
+        self.assertEqual(self.hang_up_during_a_step("default").wait(timeout=60), 130)
+        self.wait_for_files("sim.ended", 1)
+
+    def test_check_under_nohup_survives_a_closed_terminal(self):
+        process = self.hang_up_during_a_step("ignore")
+        (self.folder / "target/go").touch()
+        self.assertEqual(process.wait(timeout=60), 0)
 
     def wait_for_files(self, pattern, count):
         deadline = time.monotonic() + 120

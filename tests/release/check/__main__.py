@@ -33,7 +33,10 @@ def main() -> int:
     else:
         selected = [step for step in group if not results.has_passed(step)]
 
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    # Steps have their own process groups, so they would outlive a closed terminal. nohup ignores SIGHUP on purpose.
+    for ending in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(ending) is not signal.SIG_IGN:
+            signal.signal(ending, signal.default_int_handler)
     try:
         seconds = run_all(selected, options.cores)
     except KeyboardInterrupt:
@@ -47,6 +50,8 @@ def main() -> int:
     goal = "all platforms" if options.platforms else "a release"
     if open_steps:
         print(f"{commit} is not ready for {goal}: {len(open_steps)} of {len(group)} steps have not passed")
+    elif excused := [step.name for step in group if not results.has_passed(step)]:
+        print(f"{commit} is ready for {goal}, except for these excused steps: {', '.join(excused)}")
     else:
         print(f"{commit} is ready for {goal}")
     return 0 if all(is_settled(step, options.excuse) for step in selected) else 1
