@@ -209,6 +209,15 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(self.check(), (1, []))
         self.assertIn("main.rs", self.output)
 
+    def test_cargo_builds_where_the_recipes_look_for_the_program(self):
+        def cargo_sees(*arguments):
+            command = ["make", "--silent", "build", "CARGO=printenv CARGO_TARGET_DIR; true", *arguments]
+            environment = {"PATH": os.environ["PATH"], "CARGO_TARGET_DIR": "/elsewhere"}
+            return subprocess.run(command, cwd=ROOT, env=environment, check=True, capture_output=True, text=True).stdout
+
+        self.assertEqual(cargo_sees(), f"{ROOT}/target\n")
+        self.assertEqual(cargo_sees("CARGO_TARGET_DIR=target/lint"), "target/lint\n")
+
     def test_every_target_that_checks_is_a_step(self):
         text = "".join(file.read_text() for file in [ROOT / "Makefile", *ROOT.glob("mk/*.mk")])
         targets = set(re.findall(r"^([a-z0-9-]+):", text, re.MULTILINE))
