@@ -18,7 +18,7 @@ fn shell(script: &str) -> Output {
 
 #[test]
 fn crash_is_no_empty_result() {
-    for script in ["echo {}; exit 101", "echo {}; kill -KILL $$"] {
+    for script in ["echo {}; exit 101", "echo {}; kill -KILL $$", "sh -c 'kill -KILL $$'; exit"] {
         assert!(panic::catch_unwind(|| assert_no_crash(&shell(script))).is_err(), "{script}");
     }
     assert!(panic::catch_unwind(|| document(&shell("echo refused >&2; exit 1"))).is_err());

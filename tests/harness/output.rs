@@ -4,8 +4,9 @@ use std::process::Output;
 
 use serde_json::Value;
 
-/// The exit code of a Rust program after a panic.
-const PANICKED: i32 = 101;
+/// The exit code of a Rust program after a panic, and those with which a shell reports that SIGILL,
+/// SIGABRT, SIGBUS, SIGKILL or SIGSEGV has ended its command.
+const CRASHES: [i32; 6] = [101, 132, 134, 135, 137, 139];
 
 /// Checks that a command has neither panicked nor been ended by a signal.
 ///
@@ -13,7 +14,7 @@ const PANICKED: i32 = 101;
 /// If it has.
 #[track_caller]
 pub fn assert_no_crash(output: &Output) {
-    let has_crashed = output.status.code().is_none_or(|code| code == PANICKED);
+    let has_crashed = output.status.code().is_none_or(|code| CRASHES.contains(&code));
     assert!(!has_crashed, "the command crashed: {output:?}");
 }
 
