@@ -57,8 +57,9 @@ impl Drop for Folder {
         for panic in &panics {
             eprintln!("{panic}");
         }
-        // A second panic would abort all tests of the program.
-        assert!(thread::panicking(), "a process of this test has panicked: see above");
+        // A test that has failed already must not panic again, which would abort all tests.
+        let has_failed = thread::panicking();
+        assert!(has_failed, "a process of this test has panicked: see above");
     }
 }
 

@@ -21,8 +21,8 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(super) struct Host {
     pub(super) fabric: Fabric,
-    folder: Folder,
     _sshd: Child,
+    folder: Folder,
 }
 
 impl Host {
@@ -50,7 +50,7 @@ impl Host {
         sshd.env("PORT", ports::free().unwrap().to_string()).env("SETTINGS", settings);
         sshd.env("PROGRAM", program()).env("SOCKET", socket_of(&fabric));
         sshd.stdin(Stdio::null()).stderr(fs::File::create(folder.path().join("sshd.log")).unwrap());
-        let host = Self { fabric, folder, _sshd: sshd.kill_on_drop(true).spawn().unwrap() };
+        let host = Self { fabric, _sshd: sshd.kill_on_drop(true).spawn().unwrap(), folder };
         host.until_written("sshd.log", "Server listening", 1).await;
         fs::write(host.path("client.toml"), client_of(&host.fabric)).unwrap();
         host.succeed("antiphon context add acme --admin ssh://gateway --client client.toml").await;
