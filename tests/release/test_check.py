@@ -172,7 +172,7 @@ class ReleaseCheck(unittest.TestCase):
 
     def hang_up_during_a_step(self, hangup):
         """Starts a check with this handling of SIGHUP, and sends it that signal. Returns the process."""
-        ends = "trap 'touch target/sim.ended; exit' TERM"
+        ends = "trap 'touch target/sim.ending; sleep 1; touch target/sim.ended; exit' TERM"
         self.recipe("sim", f"{ends}; touch target/sim.began; until [ -e target/go ]; do sleep 0.05; done")
         command = ["env", f"--{hangup}-signal=HUP", sys.executable, "-B", "-m", "check", "--steps", "sim"]
         environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/release")}
@@ -183,9 +183,12 @@ class ReleaseCheck(unittest.TestCase):
         process.send_signal(signal.SIGHUP)
         return process
 
-    def test_closed_terminal_ends_the_running_step(self):
-        self.assertEqual(self.hang_up_during_a_step("default").wait(timeout=60), 130)
-        self.wait_for_files("sim.ended", 1)
+    def test_closed_terminal_ends_the_running_step_before_the_check(self):
+        process = self.hang_up_during_a_step("default")
+        self.wait_for_files("sim.ending", 1)
+        process.send_signal(signal.SIGHUP)
+        process.wait(timeout=60)
+        self.assertTrue((self.folder / "target/sim.ended").exists())
 
     def test_check_under_nohup_survives_a_closed_terminal(self):
         process = self.hang_up_during_a_step("ignore")

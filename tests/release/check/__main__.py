@@ -11,6 +11,9 @@ from .run import SHIPPED, current_commit
 from .schedule import run_all
 from .steps import GATE, PACKAGE_PROGRAM, PLATFORMS, STEPS, Kind, Step
 
+# Steps have their own process groups, so they would outlive a check that these signals end.
+ENDINGS = (signal.SIGTERM, signal.SIGHUP)
+
 
 def main() -> int:
     names = [step.name for step in STEPS]
@@ -33,10 +36,10 @@ def main() -> int:
     else:
         selected = [step for step in group if not results.has_passed(step)]
 
-    # Steps have their own process groups, so they would outlive a closed terminal. nohup ignores SIGHUP on purpose.
-    for ending in (signal.SIGTERM, signal.SIGHUP):
+    for ending in ENDINGS:
+        # A signal that is already ignored, as under nohup, stays ignored.
         if signal.getsignal(ending) is not signal.SIG_IGN:
-            signal.signal(ending, signal.default_int_handler)
+            signal.signal(ending, interrupt_once)
     try:
         seconds = run_all(selected, options.cores)
     except KeyboardInterrupt:
@@ -55,6 +58,13 @@ def main() -> int:
     else:
         print(f"{commit} is ready for {goal}")
     return 0 if all(is_settled(step, options.excuse) for step in selected) else 1
+
+
+def interrupt_once(*_: object) -> None:
+    """Interrupts the check. A terminal that closes sends a second signal, which must not interrupt the cleanup."""
+    for ending in ENDINGS:
+        signal.signal(ending, signal.SIG_IGN)
+    raise KeyboardInterrupt
 
 
 def is_settled(step: Step, excused: list[str]) -> bool:
