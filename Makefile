@@ -3,8 +3,8 @@
 # run on this machine ends with "Error 77", which .ci/run and release-check report as skipped.
 
 CARGO ?= cargo
-# Recipes and scripts take the program from this folder. If the user's settings made cargo build
-# elsewhere, they would test and pack an old one.
+# Recipes and scripts take the program from this folder, so they would test and pack an old one if the
+# user's settings made cargo build elsewhere.
 export CARGO_TARGET_DIR = $(CURDIR)/target
 # More arguments for `cargo test`, for example --no-fail-fast.
 TEST_FLAGS ?=
