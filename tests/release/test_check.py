@@ -60,6 +60,16 @@ class ReleaseCheck(unittest.TestCase):
         self.output = done.stdout + done.stderr
         return done.returncode, sorted((name for name in ran.read_text().split() if name in NAMES), key=NAMES.index)
 
+    def start(self, *arguments, hangup="default", stderr=subprocess.DEVNULL):
+        """Starts a check in the background. `hangup` is "ignore" if it ignores SIGHUP, as under nohup."""
+        command = ["env", f"--{hangup}-signal=HUP", sys.executable, "-B", "-m", "check", *arguments]
+        environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/release")}
+        process = subprocess.Popen(
+            command, cwd=self.folder, env=environment, stdout=subprocess.DEVNULL, stderr=stderr, text=True
+        )
+        self.addCleanup(process.terminate)
+        return process
+
     def test_failed_step_fails_the_run_and_is_the_only_one_repeated(self):
         self.recipe("test-real", "exit 1")
         self.assertEqual(self.check("--excuse", "test-real"), (1, GATE_NAMES))
@@ -160,10 +170,7 @@ class ReleaseCheck(unittest.TestCase):
             self.recipe(
                 name, f"trap 'touch target/{name}.ended; exit' TERM; touch target/{name}.began; sleep 600 & wait"
             )
-        command = [sys.executable, "-B", "-m", "check", "--cores", "3", "--steps", *names]
-        environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/release")}
-        process = subprocess.Popen(command, cwd=self.folder, env=environment, stderr=subprocess.PIPE, text=True)
-        self.addCleanup(process.terminate)
+        process = self.start("--cores", "3", "--steps", *names, stderr=subprocess.PIPE)
         self.wait_for_files("*.began", len(names))
         process.terminate()
         self.assertNotIn("Traceback", process.communicate(timeout=60)[1])
@@ -174,11 +181,7 @@ class ReleaseCheck(unittest.TestCase):
         """Starts a check with this handling of SIGHUP, and sends it that signal. Returns the process."""
         ends = "trap 'touch target/sim.ending; sleep 1; touch target/sim.ended; exit' TERM"
         self.recipe("sim", f"{ends}; touch target/sim.began; until [ -e target/go ]; do sleep 0.05; done")
-        command = ["env", f"--{hangup}-signal=HUP", sys.executable, "-B", "-m", "check", "--steps", "sim"]
-        environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/release")}
-        quiet = subprocess.DEVNULL
-        process = subprocess.Popen(command, cwd=self.folder, env=environment, stdout=quiet, stderr=quiet)
-        self.addCleanup(process.terminate)
+        process = self.start("--steps", "sim", hangup=hangup)
         self.wait_for_files("sim.began", 1)
         process.send_signal(signal.SIGHUP)
         return process
