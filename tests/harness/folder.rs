@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 /// The number of lines that are printed from the end of each log.
 const LOG_LINES: usize = 5;
-/// What a Rust program writes to its standard error when one of its threads panics.
+/// A Rust program writes this text to its standard error when one of its threads panics.
 const PANIC: &str = " panicked at ";
 
 /// A temporary folder. If it is dropped during a panic, it stays, and records the machine's load in
