@@ -32,6 +32,8 @@ async fn frozen_gateway_is_reported_until_the_broker_drops_it() {
     })
     .await;
     fabric.answers(&["ping", "--region", "eu", "--expect", "4", "--timeout", "20"]).await;
+    // Answers can overtake the receipt. If `us-2` froze before it sent that, the request would be in doubt too.
+    fabric.conserved().await;
 
     fabric.lab.gateway("us-2").unwrap().process().pause();
 
