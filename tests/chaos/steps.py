@@ -131,7 +131,7 @@ class Steps:
 
     async def do_region(self, gateway: str, change: str, region: str = "sa") -> str:
         if change == "remove":
-            self.verifier.users.members.discard(region)
+            self.verifier.users.remove_member(region)
         words = {
             "add": f"add {region}.request",
             "remove": f"remove {region}",

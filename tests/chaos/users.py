@@ -25,6 +25,8 @@ PAUSE = 1.5
 class Command:
     origin: str
     words: str
+    # The regions that have been members ever since the command began.
+    members: set[str]
     began: float = field(default_factory=now)
     date: int = field(default_factory=lambda: int(time.time()))
     # The regions in which a node has received one of its requests, by agent.
@@ -70,6 +72,12 @@ ca = "{region}-ca.pem"
         if command and envelope["time"] >= command.date:
             command.received[envelope["agent"]].add(region)
 
+    def remove_member(self, region: str) -> None:
+        """Stops expecting a region. Commands that are running need not reach it, even if it returns before they end."""
+        self.members.discard(region)
+        for command in self.running.values():
+            command.members.discard(region)
+
     def start(self, seed: int) -> None:
         for region in GATEWAYS:
             self.report.spawn(self.keep_busy(region, random.Random(f"{seed} {region}")))
@@ -88,7 +96,7 @@ ca = "{region}-ca.pem"
     async def run(self, origin: str, words: str) -> str:
         """Runs a command, and checks its verdict. Returns its output if it reports a problem."""
         async with self.turns[origin]:
-            command = Command(origin, words.format(region=origin))
+            command = Command(origin, words.format(region=origin), set(self.members))
             self.running[f"choria=user-{origin}.mcollective"] = command
             code, output = await self.call(command)
             await asyncio.sleep(PAUSE)
@@ -122,10 +130,10 @@ ca = "{region}-ca.pem"
 
     def missed(self, command: Command) -> set[str]:
         """Returns the expected regions whose node has not received the command's last request."""
-        if command.origin not in self.members:
+        if command.origin not in command.members:
             return set()
         is_spoke = self.site.layout.is_spoke
-        expected = {region for region in self.members if not (is_spoke(region) and is_spoke(command.origin))}
+        expected = {region for region in command.members if not (is_spoke(region) and is_spoke(command.origin))}
         missed = expected - command.received["rpcutil" if command.words.startswith("req") else "discovery"]
         # A broker that has just started confirms requests before its nodes have returned.
         return {region for region in missed if self.fleet.nodes[f"n1.{region}.example.net"].since < command.began}
