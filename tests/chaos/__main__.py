@@ -10,6 +10,7 @@ import argparse
 import asyncio
 import contextlib
 import random
+import shutil
 import signal
 import sys
 import tempfile
@@ -93,8 +94,15 @@ def parse() -> argparse.Namespace:
     add("--script", help="steps instead of the seed's, such as 'kill ap-1; sleep 9; start ap-1; verify'")
     add("--plant-double", action="store_true", help="double the requests that gateways publish, which must fail")
     add("--plant-loss", action="store_true", help="lose requests that gateways report as delivered, which must fail")
-    add("--keep", type=Path, help="a new folder for files and logs, which stays")
+    add("--keep", type=Path, help="a new folder for files and logs, which stays even if all holds")
     return parser.parse_args()
+
+
+def keep_evidence(cleanup: contextlib.ExitStack, folder: Path) -> None:
+    """Cancels the removal of the folder, and prints where it is and how busy the machine was."""
+    cleanup.pop_all()
+    print(f"The logs and files of this test are kept in {folder}", file=sys.stderr)
+    print(f"/proc/loadavg: {Path('/proc/loadavg').read_text().strip()}", file=sys.stderr)
 
 
 def main() -> int:
@@ -103,7 +111,9 @@ def main() -> int:
     dice = random.Random(arguments.seed)
     poll = dice.choice(["2m", "10s"])
     with contextlib.ExitStack() as stack:
-        folder = arguments.keep or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="antiphon-chaos-")))
+        folder = arguments.keep or Path(tempfile.mkdtemp(prefix="antiphon-chaos-"))
+        if not arguments.keep:
+            stack.callback(shutil.rmtree, folder)
         folder.mkdir(parents=True, exist_ok=True)
         layout = Layout(
             folder=folder.resolve(),
@@ -117,7 +127,10 @@ def main() -> int:
             asyncio.run(run_and_stop(site, dice, arguments))
         except Exception:
             traceback.print_exc()
+            keep_evidence(stack, folder)
             return 3
+        if report.failures and not (arguments.plant_double or arguments.plant_loss):
+            keep_evidence(stack, folder)
     verdict = f"FAILED {dict(report.failures)}" if report.failures else "all holds"
     counts = ", ".join(f"{count} {what}" for what, count in report.counts.items())
     print(f"seed {arguments.seed} {arguments.layout}: {verdict}; {now():.0f} s, {counts}")
