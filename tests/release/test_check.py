@@ -190,7 +190,7 @@ class ReleaseCheck(unittest.TestCase):
         process = self.hang_up_during_a_step("default")
         self.wait_for_files("sim.ending", 1)
         process.send_signal(signal.SIGHUP)
-        process.wait(timeout=60)
+        self.assertEqual(process.wait(timeout=60), 130)
         self.assertTrue((self.folder / "target/sim.ended").exists())
 
     def test_check_under_nohup_survives_a_closed_terminal(self):
