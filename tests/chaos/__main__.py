@@ -8,7 +8,6 @@ Exit code 0: all holds. 1: something does not. 3: the test could not run."""
 
 import argparse
 import asyncio
-import contextlib
 import random
 import shutil
 import signal
@@ -98,9 +97,8 @@ def parse() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def keep_evidence(cleanup: contextlib.ExitStack, folder: Path) -> None:
-    """Cancels the removal of the folder, and prints where it is and how busy the machine was."""
-    cleanup.pop_all()
+def print_evidence(folder: Path) -> None:
+    """Prints where the logs are, and how busy the machine was."""
     print(f"The logs and files of this test are kept in {folder}", file=sys.stderr)
     print(f"/proc/loadavg: {Path('/proc/loadavg').read_text().strip()}", file=sys.stderr)
 
@@ -110,27 +108,28 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     dice = random.Random(arguments.seed)
     poll = dice.choice(["2m", "10s"])
-    with contextlib.ExitStack() as stack:
-        folder = arguments.keep or Path(tempfile.mkdtemp(prefix="antiphon-chaos-"))
-        if not arguments.keep:
-            stack.callback(shutil.rmtree, folder)
-        folder.mkdir(parents=True, exist_ok=True)
-        layout = Layout(
-            folder=folder.resolve(),
-            has_hub=arguments.layout == "hub",
-            has_open_spokes=arguments.open_spokes,
-            copies=2 if arguments.plant_double else 0 if arguments.plant_loss else 1,
-            settings={region: Settings(poll) for region in GATEWAYS},
-        )
+    folder = arguments.keep or Path(tempfile.mkdtemp(prefix="antiphon-chaos-"))
+    folder.mkdir(parents=True, exist_ok=True)
+    layout = Layout(
+        folder=folder.resolve(),
+        has_hub=arguments.layout == "hub",
+        has_open_spokes=arguments.open_spokes,
+        copies=2 if arguments.plant_double else 0 if arguments.plant_loss else 1,
+        settings={region: Settings(poll) for region in GATEWAYS},
+    )
+    must_fail, has_crashed = arguments.plant_double or arguments.plant_loss, False
+    try:
         site = Site(Programs(arguments.antiphon.resolve(), arguments.nats_server.resolve()), layout, report)
-        try:
-            asyncio.run(run_and_stop(site, dice, arguments))
-        except Exception:
-            traceback.print_exc()
-            keep_evidence(stack, folder)
-            return 3
-        if report.failures and not (arguments.plant_double or arguments.plant_loss):
-            keep_evidence(stack, folder)
+        asyncio.run(run_and_stop(site, dice, arguments))
+    except Exception:
+        traceback.print_exc()
+        has_crashed = True
+        return 3
+    finally:
+        if has_crashed or bool(report.failures) != must_fail:
+            print_evidence(folder)
+        elif not arguments.keep:
+            shutil.rmtree(folder)
     verdict = f"FAILED {dict(report.failures)}" if report.failures else "all holds"
     counts = ", ".join(f"{count} {what}" for what, count in report.counts.items())
     print(f"seed {arguments.seed} {arguments.layout}: {verdict}; {now():.0f} s, {counts}")
