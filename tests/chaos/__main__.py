@@ -117,16 +117,21 @@ def main() -> int:
         copies=2 if arguments.plant_double else 0 if arguments.plant_loss else 1,
         settings={region: Settings(poll) for region in GATEWAYS},
     )
-    must_fail, has_crashed = arguments.plant_double or arguments.plant_loss, False
+    planted = "request-twice" if arguments.plant_double else "false-success" if arguments.plant_loss else None
+    has_gone_wrong = False
     try:
         site = Site(Programs(arguments.antiphon.resolve(), arguments.nats_server.resolve()), layout, report)
         asyncio.run(run_and_stop(site, dice, arguments))
-    except Exception:
+        # Only a complete run has missed its planted fault. One that was interrupted may not have got that far.
+        has_gone_wrong = planted is not None and planted not in report.failures
+    # CancelledError is not an Exception. It does not come from Ctrl-C, which asyncio.run turns into KeyboardInterrupt.
+    except (Exception, asyncio.CancelledError):
         traceback.print_exc()
-        has_crashed = True
+        has_gone_wrong = True
         return 3
     finally:
-        if has_crashed or bool(report.failures) != must_fail:
+        # A planted fault may cause failures of other kinds too, so these matter only if it was not found.
+        if has_gone_wrong or (report.failures and planted not in report.failures):
             print_evidence(folder)
         elif not arguments.keep:
             shutil.rmtree(folder)
