@@ -62,6 +62,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "connect",
             // The operations.
             "results",
+            "puppet_run",
             "aggregate",
             "outputs",
             "show_if",

@@ -30,6 +30,7 @@ mod outcome;
 mod outputs;
 pub mod playbook;
 mod program;
+mod puppet_run;
 mod reach;
 mod regions;
 pub mod render;
