@@ -21,6 +21,7 @@ mod record;
 mod results;
 mod scope;
 mod selection;
+mod starts;
 mod state;
 mod summary;
 mod undos;
@@ -50,6 +51,7 @@ use results::Unsaved;
 pub(crate) use results::{Acting, NodeResult};
 pub(crate) use scope::{Coverage, Gap, Scope};
 pub(crate) use selection::{FabricMarks, Selection};
+pub(crate) use starts::{Acceptance, Start};
 pub use state::NodeCounts;
 pub(crate) use state::{Reason, State};
 pub use summary::{JobSummary, OpenRegion};
@@ -143,7 +145,7 @@ impl Job {
     /// Returns true if the command has no reason to look for nodes, because it could ask none.
     pub(crate) fn is_idle(&self) -> bool {
         let progress = &self.progress;
-        if progress.hold.is_some() || self.excess_failures().is_some() {
+        if progress.hold.is_some() || self.stays_stopped() {
             return true;
         }
         // A region that returns may raise a limit that is a percentage.

@@ -46,6 +46,20 @@ impl Job {
         (stop_at.is_some() && failures > allowed_failures).then_some(failures)
     }
 
+    /// Returns true if the job is stopped, and stays so even if all results that it can fetch are good.
+    pub(super) fn stays_stopped(&self) -> bool {
+        let may_pass = self.progress.followable(State::Silent);
+        self.excess_failures().is_some_and(|failures| {
+            failures.saturating_sub(may_pass) > self.brakes.allowed_failures
+        })
+    }
+
+    /// Returns the number of nodes in trouble that `--stop-at` allows in the whole job.
+    pub(crate) fn allowed_failures(&self) -> Option<usize> {
+        let Brakes { stop_at, allowed_failures, ignored_failures, .. } = self.brakes;
+        stop_at.map(|_| allowed_failures.saturating_add(ignored_failures))
+    }
+
     /// Returns true if `--limit` keeps the job from asking any node that it has not asked before.
     pub(crate) fn is_at_limit(&self) -> bool {
         self.room() == Some(0)
@@ -79,10 +93,13 @@ impl Job {
     }
 
     /// Returns the number of nodes in trouble. A task that has outlasted `--timeout` counts like a silent
-    /// node, because it may still fail.
-    fn failures(&self) -> usize {
-        self.progress.count(|state| {
+    /// node, because it may still fail. A Puppet run that is within its time limit does not count, and
+    /// neither does a node on which Puppet is disabled.
+    pub(crate) fn failures(&self) -> usize {
+        let progress = &self.progress;
+        let troubled = progress.count(|state| {
             matches!(state, State::Failed | State::Undone | State::Silent | State::Running)
-        })
+        });
+        troubled - progress.followable(State::Running) - progress.disabled()
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use antiphon_wire::Identity;
 
-use super::record::Record;
+use super::record::{Names, Record};
 use super::state::State;
 
 /// The nodes by name. Limit: [`NODES_MAX`](super::record::NODES_MAX).
@@ -13,6 +13,8 @@ pub(super) struct Nodes {
     nodes: BTreeMap<Identity, Node>,
     /// The number of nodes in each state that has some, because it is read before each batch.
     counts: BTreeMap<State, usize>,
+    /// The number of the failed nodes on which Puppet is disabled.
+    disabled: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +38,14 @@ pub(super) enum Past {
     Answered,
 }
 
+impl Node {
+    /// Returns true if the node has failed only because Puppet is disabled. No other failed node counts as
+    /// never asked.
+    fn is_disabled(&self) -> bool {
+        (self.state, self.past) == (State::Failed, Past::NeverAsked)
+    }
+}
+
 impl Nodes {
     pub(super) fn set(&mut self, name: &Identity, state: State) {
         let before = self.remove(name);
@@ -55,6 +65,18 @@ impl Nodes {
             state != State::Done && before.is_some_and(|node| node.has_earlier_change);
         self.nodes.insert(name.clone(), Node { state, past, has_earlier_change });
         *self.counts.entry(state).or_default() += 1;
+    }
+
+    /// Lets a node count as failed, but not as asked, so that it takes no place within `--limit`. That
+    /// still holds after it is retried or dismissed.
+    pub(super) fn set_disabled(&mut self, name: &Identity) {
+        self.set(name, State::Failed);
+        self.nodes.entry(name.clone()).and_modify(|node| node.past = Past::NeverAsked);
+        self.disabled += 1;
+    }
+
+    pub(super) fn disabled(&self) -> usize {
+        self.disabled
     }
 
     /// Lets a node that was asked count as missed again.
@@ -120,12 +142,17 @@ impl Nodes {
         });
         let mut records = Record::for_all(earlier_states);
         records.extend(Record::for_all(self.iter().map(|(name, state)| (name.clone(), state))));
+        if self.disabled > 0 {
+            let disabled = self.nodes.iter().filter(|(_, node)| node.is_disabled());
+            records.push(Record::Disabled(Names(disabled.map(|(name, _)| name.clone()).collect())));
+        }
         records
     }
 
     fn remove(&mut self, name: &Identity) -> Option<Node> {
         let node = self.nodes.remove(name)?;
         self.counts.entry(node.state).and_modify(|count| *count -= 1);
+        self.disabled -= usize::from(node.is_disabled());
         self.counts.retain(|_, count| *count > 0);
         Some(node)
     }

@@ -80,6 +80,16 @@ impl Work {
     pub(crate) fn request(agent: &str, action: &str) -> String {
         format!("req {agent} {action}")
     }
+
+    /// Returns the same for a request with `--wait`. That is another job, because "done" means more.
+    pub(crate) fn followed_request(agent: &str, action: &str) -> String {
+        format!("{} --wait", Self::request(agent, action))
+    }
+
+    /// Returns true if the work is this request, with or without `--wait`.
+    pub(crate) fn is_request(&self, agent: &str, action: &str) -> bool {
+        [Self::request(agent, action), Self::followed_request(agent, action)].contains(&self.action)
+    }
 }
 
 impl std::fmt::Debug for Work {

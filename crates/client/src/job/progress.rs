@@ -5,7 +5,7 @@
 mod search;
 mod upgrade;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_wire::Identity;
 
@@ -17,6 +17,7 @@ use super::labels::Labels;
 use super::nodes::{Nodes, Past};
 use super::record::{Hold, Names, NeededList, Record};
 use super::scope::Scope;
+use super::starts::{self, Start};
 use super::state::{NodeCounts, State};
 use super::undos::{Review, Undos};
 
@@ -33,6 +34,8 @@ pub(crate) struct Progress {
     pub(crate) messages: Labels,
     /// The ids of the tasks that have failed, or whose results are not known.
     pub(crate) tasks: Labels,
+    /// The starts of the silent and running nodes whose work `--wait` follows.
+    pub(super) starts: BTreeMap<Identity, Start>,
     /// The regions of nodes that are not done, as far as they are known.
     pub(crate) regions: Labels,
     pub(crate) scope: Scope,
@@ -92,6 +95,19 @@ impl Progress {
                     self.on_new_state(node, State::Missed);
                 }
             }
+            Record::Disabled(Names(nodes)) => {
+                for node in nodes {
+                    self.nodes.set_disabled(node);
+                    self.on_new_state(node, State::Failed);
+                }
+            }
+            Record::Started { start, nodes: Names(nodes) } => {
+                for node in nodes {
+                    if matches!(self.state(node), Some(State::Silent | State::Running)) {
+                        self.starts.insert(node.clone(), *start);
+                    }
+                }
+            }
             Record::Removed(Names(nodes)) => nodes.iter().for_each(|node| self.nodes.forget(node)),
             Record::Unchecked(Names(entries)) => {
                 self.unchecked.extend(entries.iter().filter(|entry| is_known(entry)).cloned());
@@ -148,6 +164,9 @@ impl Progress {
         if !matches!(state, State::Running | State::Failed) {
             self.tasks.remove(node);
         }
+        if !matches!(state, State::Running | State::Silent) {
+            self.starts.remove(node);
+        }
         // A failed node becomes missed only by a retry, and left out only by a dismissal or a list.
         if let Some(hold) = &mut self.hold
             && matches!(state, State::Missed | State::LeftOut(_))
@@ -171,6 +190,7 @@ impl Progress {
         records.extend(self.inheritance.as_ref().map(Inheritance::record));
         records.extend(self.messages.to_labels().map(Record::Message));
         records.extend(self.tasks.to_labels().map(Record::Task));
+        records.extend(starts::records(&self.starts));
         records.extend(self.regions.to_labels().map(Record::Located));
         records.extend(self.is_blind.then_some(Record::Blind));
         if let Scope::Regions(open) = &self.scope {
@@ -224,6 +244,11 @@ impl Progress {
 
     pub(crate) fn was_asked(&self, node: &Identity) -> bool {
         self.nodes.past(node) != Past::NeverAsked
+    }
+
+    /// Returns the number of nodes that have failed only because Puppet is disabled.
+    pub(super) fn disabled(&self) -> usize {
+        self.nodes.disabled()
     }
 
     /// Returns true if the latest request to a node has no result, so that it may still make the node act.

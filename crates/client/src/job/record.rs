@@ -9,6 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::inheritance::Origin;
 use super::scope::Gap;
+use super::starts::Start;
 use super::state::{NodeCounts, Reason, State};
 use super::undos::NotUndone;
 
@@ -21,6 +22,8 @@ pub(super) const NODES_MAX: usize = 1_000_000;
 pub(super) enum Record {
     Done(Names),
     Failed(Names),
+    /// Nodes that have not run Puppet because it is disabled. They count as failed, but not as asked.
+    Disabled(Names),
     Undone(Names),
     Passed(Names),
     /// Nodes that may get the request from now on.
@@ -53,6 +56,11 @@ pub(super) enum Record {
     Message(Label),
     /// The id of the task that silent, running or failed nodes have got.
     Task(Label),
+    /// The start of the work that `--wait` follows on silent or running nodes.
+    Started {
+        start: Start,
+        nodes: Names,
+    },
     /// The region of nodes that are not done.
     Located(Label),
     /// The regions whose gap has changed, with `None` for one whose nodes are now fixed. The first such
@@ -147,7 +155,7 @@ impl Record {
     pub(super) fn nodes(&self) -> Option<(State, &[Identity])> {
         let (state, Names(nodes)) = match self {
             Self::Done(names) => (State::Done, names),
-            Self::Failed(names) => (State::Failed, names),
+            Self::Failed(names) | Self::Disabled(names) => (State::Failed, names),
             Self::Undone(names) => (State::Undone, names),
             Self::Passed(names) => (State::Passed, names),
             Self::Asked(names) => (State::Silent, names),
@@ -165,6 +173,7 @@ impl Record {
             | Self::Inherited { .. }
             | Self::Message(_)
             | Self::Task(_)
+            | Self::Started { .. }
             | Self::Located(_)
             | Self::Regions(_)
             | Self::Covered(_)

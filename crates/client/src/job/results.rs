@@ -6,6 +6,7 @@ use std::time::Duration;
 use antiphon_wire::{Identity, RequestId};
 
 use super::record::{Hold, Label, Names, Record};
+use super::starts::{self, Start};
 use super::{Job, JobError, Review, State, is_askable, millis, now_ms};
 use crate::text::{cut, message_line};
 
@@ -23,6 +24,8 @@ pub(crate) enum Acting {
     Action,
     /// The start of a task. A node that has only downloaded its files may be asked again.
     Task(RequestId),
+    /// The latest request that starts work for `--wait`. Polls bring the results, and do not count as asking.
+    Followed(Option<RequestId>),
     /// All requests. The results are known when the run ends.
     Playbook,
 }
@@ -39,7 +42,10 @@ pub(crate) struct NodeResult {
 #[derive(Debug, Default)]
 pub(super) struct Unsaved {
     states: BTreeMap<Identity, State>,
+    /// The failed nodes on which Puppet is disabled. They are not among the `states`.
+    disabled: BTreeSet<Identity>,
     messages: BTreeMap<Identity, String>,
+    pub(super) starts: BTreeMap<Identity, Start>,
 }
 
 impl From<State> for NodeResult {
@@ -51,10 +57,20 @@ impl From<State> for NodeResult {
 impl Unsaved {
     pub(super) fn records(&self) -> Vec<Record> {
         let states = self.states.iter().map(|(node, state)| (node.clone(), *state));
-        let mut records = Record::for_all(states);
+        // Starts come first, because a crash may lose the end of the records, and a running node needs its start.
+        let mut records: Vec<_> = starts::records(&self.starts).collect();
+        records.extend(Record::for_all(states));
+        if !self.disabled.is_empty() {
+            records.push(Record::Disabled(Names(self.disabled.iter().cloned().collect())));
+        }
         let messages = self.messages.iter().map(|(node, text)| (node, text.as_str()));
         records.extend(Label::for_all(messages).map(Record::Message));
         records
+    }
+
+    pub(super) fn set_disabled(&mut self, node: &Identity) {
+        self.states.remove(node);
+        self.disabled.insert(node.clone());
     }
 }
 
@@ -65,6 +81,7 @@ impl Job {
             Acting::None => false,
             Acting::Action | Acting::Playbook => true,
             Acting::Task(start) => start == id,
+            Acting::Followed(start) => start.as_ref() == Some(id),
         }
     }
 
@@ -90,6 +107,10 @@ impl Job {
             records
                 .push(Record::Task(Label { text: id.to_string(), nodes: Names(nodes.to_vec()) }));
         }
+        if matches!(self.acting, Acting::Followed(_)) {
+            let start = Start { sent_ms: now_ms(), acceptance: None };
+            records.push(Record::Started { start, nodes: Names(nodes.to_vec()) });
+        }
         self.write(records)
     }
 
@@ -101,7 +122,7 @@ impl Job {
             Acting::Task(start) if start == id && result.state == State::Done => {
                 self.set_result(sender, State::Running.into());
             }
-            Acting::None | Acting::Task(_) | Acting::Playbook => {}
+            Acting::None | Acting::Task(_) | Acting::Followed(_) | Acting::Playbook => {}
         }
     }
 
@@ -196,14 +217,20 @@ impl Job {
         self.write(Vec::from_iter(self.progress.finished_ms.map(Record::FinishedMs)))
     }
 
-    fn note(&mut self, node: Identity, NodeResult { state, message }: NodeResult) {
+    pub(super) fn note(&mut self, node: Identity, NodeResult { state, message }: NodeResult) {
         self.progress.apply(&Record::of(state, vec![node.clone()]));
-        if let Some(text) = self.shorten(&message) {
+        self.note_message(&node, &message);
+        self.unsaved.states.insert(node, state);
+    }
+
+    /// Gives a node the message for the state that it has just got.
+    pub(super) fn note_message(&mut self, node: &Identity, message: &str) {
+        self.unsaved.messages.remove(node);
+        if let Some(text) = self.shorten(message) {
             let label = Label { text: text.clone(), nodes: Names(vec![node.clone()]) };
             self.progress.apply(&Record::Message(label));
             self.unsaved.messages.insert(node.clone(), text);
         }
-        self.unsaved.states.insert(node, state);
     }
 
     /// Returns a message as it is stored. Returns `None` if it is empty, or if there are too many.

@@ -55,10 +55,13 @@ impl RetryArgs {
             (self.by_state(&job), "--silent")
         } else {
             let refusal = |node: &Identity| {
-                if job.progress().state(node) == Some(State::Done) {
+                let state = job.progress().state(node);
+                if state == Some(State::Done) {
                     Some("is done")
                 } else {
-                    (!job.progress().was_asked(node)).then_some("has not been sent the request yet")
+                    // A node on which Puppet is disabled has failed, but does not count as asked.
+                    let was_sent = state == Some(State::Failed) || job.progress().was_asked(node);
+                    (!was_sent).then_some("has not been sent the request yet")
                 }
             };
             (named_nodes(names, &job, "jobs retry", refusal)?, "jobs retry")

@@ -1,0 +1,100 @@
+//! The work that `--wait` has started on nodes, so that a later command can fetch its result.
+//!
+//! A node passes through these records:
+//!
+//! | moment | state | [`Start`] |
+//! |---|---|---|
+//! | before the request is published | silent | the client's time, which limits how long the node holds a slot |
+//! | the node has accepted it | running | also the node's own time, by which its run is recognised |
+//! | the node has stopped replying | silent | unchanged, so a later command polls it again |
+//! | the result is known | done or failed | none |
+//!
+//! If a command is killed between the first two, the node stays silent until a person retries it.
+
+use std::collections::BTreeMap;
+
+use antiphon_wire::{Identity, RequestId};
+use serde::{Deserialize, Serialize};
+
+use super::record::{Names, Record};
+use super::{Acting, Job, JobError, NodeResult, Progress, State};
+
+/// The start of the work on a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Start {
+    /// The time of the request on the client's clock, in milliseconds since 1970.
+    pub(crate) sent_ms: u64,
+    /// `None` until the node has accepted a Puppet run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) acceptance: Option<Acceptance>,
+}
+
+/// The reply of a node that is about to run Puppet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Acceptance {
+    /// The time of the reply on the node's clock, in seconds since 1970.
+    pub(crate) initiated_at: u64,
+    /// The longest time for which Puppet may sleep before the run.
+    pub(crate) splay_seconds: u64,
+}
+
+/// Returns one record for each start that these nodes have.
+pub(super) fn records(starts: &BTreeMap<Identity, Start>) -> impl Iterator<Item = Record> {
+    let mut by_start = BTreeMap::<_, Vec<_>>::new();
+    for (node, start) in starts {
+        by_start.entry(*start).or_default().push(node.clone());
+    }
+    by_start.into_iter().map(|(start, nodes)| Record::Started { start, nodes: Names(nodes) })
+}
+
+impl Progress {
+    /// Returns the number of nodes in a state whose results a later command can fetch.
+    pub(crate) fn followable(&self, state: State) -> usize {
+        let accepted = self.starts.iter().filter(|(_, start)| start.acceptance.is_some());
+        accepted.filter(|(node, _)| self.state(node) == Some(state)).count()
+    }
+}
+
+impl Job {
+    /// Makes the command responsible for the nodes whose work earlier ones have started, and returns them.
+    pub(crate) fn take_over_starts(&mut self) -> Vec<(Identity, Start, State)> {
+        self.current.extend(self.progress.starts.keys().cloned());
+        let starts = self.progress.starts.iter();
+        starts
+            .filter_map(|(node, start)| Some((node.clone(), *start, self.progress.state(node)?)))
+            .collect()
+    }
+
+    /// Adds a node to those that the command is about to ask.
+    pub(crate) fn add_substitute(&mut self, node: &Identity) -> Result<(), JobError> {
+        self.current.insert(node.clone());
+        self.add(std::slice::from_ref(node))
+    }
+
+    /// Notes that the request with this id starts the work. All others are polls, which change nothing.
+    pub(crate) fn expect_start(&mut self, id: &RequestId) {
+        if matches!(self.acting, Acting::Followed(_)) {
+            self.acting = Acting::Followed(Some(id.clone()));
+        }
+    }
+
+    /// Notes that Puppet runs on a node. The next write includes that, as it does the following changes.
+    pub(crate) fn set_running(&mut self, node: &Identity, acceptance: Acceptance) {
+        let Some(start) = self.progress.starts.get_mut(node) else { return };
+        start.acceptance = Some(acceptance);
+        self.unsaved.starts.insert(node.clone(), *start);
+        self.note(node.clone(), State::Running.into());
+    }
+
+    /// Sets the state of a node whose work the command follows.
+    pub(crate) fn set_followed_state(&mut self, node: &Identity, result: NodeResult) {
+        self.note(node.clone(), result);
+    }
+
+    /// Notes that a node has not run Puppet because it is disabled.
+    pub(crate) fn set_disabled(&mut self, node: &Identity, message: String) {
+        self.progress.apply(&Record::Disabled(Names(vec![node.clone()])));
+        self.unsaved.set_disabled(node);
+        self.note_message(node, &message);
+    }
+}
