@@ -71,6 +71,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "reach",
             "rpc",
             "rpcutil",
+            "rollout",
             "tasks",
             "playbook",
             "openbolt",

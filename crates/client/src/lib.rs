@@ -36,6 +36,7 @@ mod regions;
 pub mod render;
 mod request;
 mod results;
+mod rollout;
 pub mod rpc;
 mod rpcutil;
 mod shortfall;

@@ -1,0 +1,145 @@
+//! The result of the work on one node, and how it counts.
+
+use std::time::SystemTime;
+
+use serde_json::{Map, Value};
+
+use crate::puppet_run::without_node;
+use crate::results::{RpcReply, Status};
+
+/// The output with the kind of result.
+pub(crate) const RESULT: &str = "result";
+/// The output with the reason for any result but a success.
+pub(super) const MESSAGE: &str = "message";
+/// The output with anything else that a person should know about a result.
+pub(crate) const NOTE: &str = "note";
+
+/// The status of an action that has failed.
+const ABORTED: Status = Status(1);
+
+/// The result of the work on one node.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct WorkResult {
+    pub(crate) kind: ResultKind,
+    /// The reason for any result but a success. It has no name of the node.
+    pub(crate) message: String,
+    /// The outputs besides the kind and the message.
+    pub(crate) outputs: Map<String, Value>,
+}
+
+/// The kinds of result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ResultKind {
+    Changed,
+    Unchanged,
+    Pending,
+    /// A shell command has exited with 0.
+    Succeeded,
+    Failed,
+    /// Puppet has not run, because it is disabled.
+    Disabled,
+    /// The work has not begun, for any other reason.
+    NotRun,
+    /// The work may have been done, may have failed, or may still be in progress.
+    Unknown,
+    /// The command has ended while Puppet was still running.
+    Running,
+}
+
+impl ResultKind {
+    /// Returns the value of the output [`RESULT`].
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Self::Changed => "changed",
+            Self::Unchanged => "unchanged",
+            Self::Pending => "pending",
+            Self::Succeeded => "succeeded",
+            Self::Failed => "failed",
+            Self::Disabled | Self::NotRun => "not run",
+            Self::Unknown => "unknown",
+            Self::Running => "running",
+        }
+    }
+
+    /// Returns true if a reply that was made from a result has this kind's word.
+    pub(crate) fn is_result_in(self, reply: &RpcReply) -> bool {
+        reply.data.get(RESULT).is_some_and(|word| word == self.word())
+    }
+
+    pub(crate) fn is_done(self) -> bool {
+        matches!(self, Self::Changed | Self::Unchanged | Self::Pending | Self::Succeeded)
+    }
+
+    /// Returns true if it is not known how the work has ended, or will end.
+    pub(crate) fn is_open(self) -> bool {
+        matches!(self, Self::Unknown | Self::Running)
+    }
+
+    /// Returns true if the result counts towards `--stop-at`. A disabled node does not, because most
+    /// fleets have a few, and they show nothing about the change that is rolled out.
+    pub(crate) fn counts_towards_stop(self) -> bool {
+        matches!(self, Self::Failed | Self::NotRun | Self::Unknown)
+    }
+}
+
+impl WorkResult {
+    pub(super) fn new(kind: ResultKind, message: impl Into<String>) -> Self {
+        Self { kind, message: message.into(), outputs: Map::new() }
+    }
+
+    pub(super) fn disabled(lock: &str) -> Self {
+        let message =
+            if lock.is_empty() { "disabled".to_owned() } else { format!("disabled ({lock})") };
+        Self::new(ResultKind::Disabled, message)
+    }
+
+    /// Judges the reply to `shell run`, whose status is 0 whenever the command could be started.
+    pub(super) fn of_shell_command(reply: &RpcReply) -> Self {
+        let output = |name: &str| reply.data.get(name).unwrap_or(&Value::Null);
+        let failure = if !reply.status.is_ok() {
+            Some(without_node(reply.reason(), &reply.sender))
+        } else if *output("success") == false {
+            Some("the command timed out".to_owned())
+        } else {
+            match output("exitcode").as_i64() {
+                Some(0) => None,
+                Some(code) => Some(format!("exit code {code}")),
+                None => Some("the command was killed".to_owned()),
+            }
+        };
+        let kind = if failure.is_some() { ResultKind::Failed } else { ResultKind::Succeeded };
+        Self { kind, message: failure.unwrap_or_default(), outputs: reply.data.clone() }
+    }
+
+    /// Returns the remark on a result, such as `unconfirmed`. It may be empty.
+    pub(crate) fn note(&self) -> &str {
+        self.outputs.get(NOTE).and_then(Value::as_str).unwrap_or_default()
+    }
+
+    /// Returns true if only the counters of a Puppet run show its success.
+    pub(crate) fn is_unconfirmed(&self) -> bool {
+        self.outputs.get("unconfirmed").is_some_and(|is_unconfirmed| *is_unconfirmed == true)
+    }
+
+    /// Returns the result as a reply, which has status 0 only if the node is done.
+    pub(crate) fn to_reply(&self, node: &str, action: &str, time: SystemTime) -> RpcReply {
+        let mut data = self.outputs.clone();
+        data.insert(RESULT.to_owned(), self.kind.word().into());
+        data.insert(MESSAGE.to_owned(), self.message.as_str().into());
+        let (status, message) = if self.kind.is_done() {
+            (Status::OK, "OK")
+        } else if self.kind.is_open() {
+            (Status::UNKNOWN, self.message.as_str())
+        } else {
+            (ABORTED, self.message.as_str())
+        };
+        RpcReply {
+            sender: node.to_owned(),
+            action: action.to_owned(),
+            status,
+            message: message.to_owned(),
+            data,
+            time,
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! Tests of the window and the watch, without a broker.
+
+mod fleet;
+mod properties;
+mod recordings;
+
+use std::time::{Duration, SystemTime};
+
+use antiphon_wire::Identity;
+use serde_json::{Value, json};
+
+use super::watch::Poll;
+use super::*;
+use crate::job::{Acceptance, Start};
+use crate::results::{RpcReply, Status};
+use crate::rpc::Batches;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn settings(slots: Option<usize>) -> Settings {
+    Settings {
+        work: FollowedWork::PuppetRun,
+        inputs: json!({"force": true}).as_object().unwrap().clone(),
+        batches: slots.map(|size| Batches { size, pause: SECOND }),
+        stop_at: None,
+        reply_timeout: 22 * SECOND,
+        limits: RunLimits::default(),
+        is_strict: false,
+    }
+}
+
+fn name(text: &str) -> Identity {
+    text.parse().unwrap()
+}
+
+fn reply(node: &Identity, status: u8, message: &str, data: &Value) -> RpcReply {
+    RpcReply {
+        sender: node.to_string(),
+        action: String::new(),
+        status: Status(status),
+        message: message.to_owned(),
+        data: data.as_object().cloned().unwrap_or_default(),
+        time: SystemTime::UNIX_EPOCH,
+    }
+}
+
+/// Runs a window to its end, second by second. `answer` replies to each request at once, or loses it.
+/// Its second argument is `None` for the start. Returns the time of the end.
+fn run(
+    window: &mut Window,
+    mut now: Duration,
+    mut answer: impl FnMut(&Identity, Option<Poll>, Duration) -> Option<RpcReply>,
+) -> Duration {
+    while !window.is_over() {
+        assert!(now < 100_000 * SECOND, "{window:?}");
+        window.advance(now);
+        let nodes = window.startable();
+        window.on_sent(&nodes, now);
+        for node in &nodes {
+            answer(node, None, now).inspect(|reply| window.on_start_reply(node, reply, now));
+        }
+        for (poll, nodes) in window.take_polls(now) {
+            for node in &nodes {
+                answer(node, Some(poll), now)
+                    .inspect(|it| window.on_poll_reply(node, it, now, now));
+            }
+        }
+        now += SECOND;
+    }
+    now
+}
+
+fn only_result(window: &Window) -> WorkResult {
+    window.results().next().unwrap().1
+}
+
+/// Returns the replies of a node whose clean run began at second 1,000 of its clock, and took ten seconds.
+fn clean_run(node: &Identity, poll: Option<Poll>) -> RpcReply {
+    let time = json!({"total": 10, "catalog_application": 1});
+    let logs = if poll == Some(Poll::SummaryWithLog) { json!([{"time": 1010}]) } else { json!({}) };
+    let data = json!({
+        "initiated_at": 1000, "applying": false, "enabled": true, "lastrun": 1010,
+        "summary": {"time": time}, "logs": logs,
+    });
+    reply(node, 0, "OK", &data)
+}
+
+#[test]
+fn agent_that_cannot_return_the_log_is_judged_by_its_counters() {
+    for is_silent in [false, true] {
+        for (is_strict, expected) in [(false, ResultKind::Unchanged), (true, ResultKind::Unknown)] {
+            let settings = Settings { is_strict, ..settings(None) };
+            let mut window = Window::new(settings, vec![name("a")], Vec::new());
+
+            run(&mut window, Duration::ZERO, |node, poll, _| match poll {
+                Some(Poll::SummaryWithLog) if is_silent => None,
+                Some(Poll::SummaryWithLog) => Some(reply(node, 5, "undefined method", &json!({}))),
+                None | Some(Poll::Status | Poll::Summary) => Some(clean_run(node, poll)),
+            });
+
+            let result = only_result(&window);
+            assert_eq!((result.kind, result.note()), (expected, "unconfirmed"));
+        }
+    }
+}
+
+#[test]
+fn outage_during_the_request_for_the_log_does_not_cost_the_log() {
+    let mut window = Window::new(settings(Some(1)), vec![name("a"), name("b")], Vec::new());
+    let mut outage = None;
+
+    run(&mut window, Duration::ZERO, |node, poll, now| {
+        if poll == Some(Poll::SummaryWithLog) {
+            outage.get_or_insert(now..now + 600 * SECOND);
+        }
+        (!outage.as_ref().is_some_and(|it| it.contains(&now))).then(|| clean_run(node, poll))
+    });
+
+    assert!(window.results().all(|(_, result)| result.kind.is_done() && !result.is_unconfirmed()));
+    assert_eq!(window.tally().done, 2);
+}
+
+#[test]
+fn refused_polls_give_an_unknown_result_with_the_reason() {
+    for refused in ["status", "last_run_summary"] {
+        let mut window = Window::new(settings(None), vec![name("a")], Vec::new());
+
+        run(&mut window, Duration::ZERO, |node, poll, _| {
+            let is_refused = poll.is_some_and(|poll| poll.action() == refused);
+            Some(if is_refused {
+                reply(node, 1, "denied", &json!({}))
+            } else {
+                clean_run(node, poll)
+            })
+        });
+
+        let result = only_result(&window);
+        assert_eq!(result.kind, ResultKind::Unknown);
+        assert_eq!(result.message, format!("puppet {refused} was refused: denied"));
+    }
+}
+
+#[test]
+fn node_that_stays_busy_holds_no_slot_and_is_not_run() {
+    let mut window = Window::new(settings(Some(1)), vec![name("a"), name("b")], Vec::new());
+    let mut second_start = None;
+
+    let end = run(&mut window, Duration::ZERO, |node, poll, now| {
+        if node.as_str() == "a" {
+            return Some(reply(node, 1, "Puppet is currently applying a catalog", &json!({})));
+        }
+        second_start.get_or_insert(now);
+        Some(clean_run(node, poll))
+    });
+
+    assert_eq!(second_start, Some(SECOND));
+    assert_eq!(only_result(&window).message, "busy with another run for 30m");
+    assert!((1800..1805).contains(&end.as_secs()));
+}
+
+#[test]
+fn unanswered_node_of_an_earlier_command_keeps_its_slot_until_its_limit() {
+    let mut window = Window::new(settings(Some(1)), vec![name("b")], Vec::new());
+    let start = Start { sent_ms: 0, acceptance: None };
+    window.resume(EarlierStart { node: name("a"), start, is_silent: true }, 1000 * SECOND);
+    assert!(window.is_stalled());
+    let mut requests = Vec::new();
+
+    run(&mut window, 1000 * SECOND, |node, poll, now| {
+        requests.push((node.to_string(), now.as_secs()));
+        Some(clean_run(node, poll))
+    });
+
+    assert_eq!(requests[0], ("b".to_owned(), 1801));
+    assert!(requests.iter().all(|(node, _)| node == "b"));
+}
+
+#[test]
+fn result_that_is_fetched_long_after_the_limit_counts_and_names_a_later_run() {
+    for (initiated_at, expected) in [(995, ""), (500, "from a later run")] {
+        let mut window = Window::new(settings(None), Vec::new(), Vec::new());
+        let acceptance = Some(Acceptance { initiated_at, splay_seconds: 0 });
+        let start = Start { sent_ms: 0, acceptance };
+        window.resume(EarlierStart { node: name("a"), start, is_silent: true }, 9000 * SECOND);
+        let mut is_first = true;
+
+        run(&mut window, 9000 * SECOND, |node, poll, _| {
+            (!std::mem::take(&mut is_first)).then(|| clean_run(node, poll))
+        });
+
+        let result = only_result(&window);
+        assert_eq!((result.kind, result.note()), (ResultKind::Unchanged, expected));
+    }
+}
+
+#[test]
+fn shell_command_succeeds_only_with_exit_code_zero() {
+    for (status, data, message) in [
+        (0, json!({"success": true, "exitcode": 0}), ""),
+        (0, json!({"success": true, "exitcode": 3}), "exit code 3"),
+        (0, json!({"success": false, "exitcode": 0}), "the command timed out"),
+        (0, json!({"success": true, "exitcode": null}), "the command was killed"),
+        (1, json!({}), "denied"),
+    ] {
+        let result = WorkResult::of_shell_command(&reply(&name("a"), status, "denied", &data));
+        assert_eq!((result.kind.is_done(), result.message.as_str()), (message.is_empty(), message));
+    }
+}
