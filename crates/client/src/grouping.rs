@@ -39,8 +39,10 @@ pub(crate) enum Status<'a> {
     /// The node has failed with this message.
     Failed(&'a str),
     FailedEarlier(&'a str),
-    /// The node has not run a task, for this reason.
+    /// The node has not run a task or Puppet, for this reason.
     NotRun(&'a str),
+    /// The result of the work that `--wait` has followed is not known, for this reason.
+    Unknown(&'a str),
     /// The node has refused or failed to report the state of a task, with this message.
     Unreported(&'a str),
     /// The node has replied although it was not sent the request.

@@ -16,6 +16,9 @@ const JOB: &str = "job";
 const FROM_JOB: &str = "from-job";
 const EXPIRES: &str = "expires";
 const STOP_AT: &str = "stop-at";
+const WAIT: &str = "wait";
+const START_TIMEOUT: &str = "start-timeout";
+const RUN_TIMEOUT: &str = "run-timeout";
 const GROUP: &str = "group";
 const GROUP_BY: &str = "group-by";
 const SHOW_IF: &str = "show-if";
@@ -47,6 +50,9 @@ pub struct Options {
     pub(crate) from_job: Option<String>,
     pub(crate) expires: Option<Duration>,
     pub(crate) stop_at: Option<String>,
+    pub(crate) wait: bool,
+    pub(crate) start_timeout: Option<Duration>,
+    pub(crate) run_timeout: Option<Duration>,
     pub(crate) group: bool,
     pub(crate) group_by: Vec<String>,
     pub(crate) show_if: Vec<String>,
@@ -66,6 +72,9 @@ impl Options {
             from_job: values(matches, FROM_JOB).pop(),
             expires: values(matches, EXPIRES).pop(),
             stop_at: values(matches, STOP_AT).pop(),
+            wait: values(matches, WAIT).contains(&true),
+            start_timeout: values(matches, START_TIMEOUT).pop(),
+            run_timeout: values(matches, RUN_TIMEOUT).pop(),
             group: values(matches, GROUP).contains(&true),
             group_by: values(matches, GROUP_BY),
             show_if: values(matches, SHOW_IF),
@@ -120,7 +129,7 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
         ),
         (
             RUNNING,
-            option(EXPIRES, "DURATION").value_parser(lifetime).requires(JOB).help(
+            option(EXPIRES, "DURATION").value_parser(duration).requires(JOB).help(
                 "How long after its first run the job expires, such as 12h. An expired job sends no more requests [default: 7d]",
             ),
         ),
@@ -134,6 +143,24 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
             &["req", "tasks run"],
             option(STOP_AT, "N").help(
                 "Do not start another batch while more than N nodes have failed or not replied, such as 0, 10 or 5%. Needs --batch or --job",
+            ),
+        ),
+        (
+            &["req"],
+            flag(WAIT).conflicts_with("reply_to").help(
+                "For puppet runonce and shell run: count a node as done only when its run or command has succeeded. --batch then starts the next node as soon as one has finished",
+            ),
+        ),
+        (
+            &["req"],
+            option(START_TIMEOUT, "DURATION").value_parser(duration).requires(WAIT).help(
+                "How long a Puppet run may take to appear, in addition to any splay [default: 2m]",
+            ),
+        ),
+        (
+            &["req"],
+            option(RUN_TIMEOUT, "DURATION").value_parser(duration).requires(WAIT).help(
+                "How long a Puppet run may take, and how long to wait for a node that is busy with another run [default: 30m]",
             ),
         ),
         (&["req"], group.clone().conflicts_with_all(without_table)),
@@ -182,8 +209,7 @@ fn output_name(text: &str) -> Result<String, &'static str> {
     name.map(str::to_owned).ok_or("expected the names of outputs, such as ensure,arch")
 }
 
-fn lifetime(text: &str) -> Result<Duration, String> {
-    let lifetime = humantime::parse_duration(text).ok().filter(|lifetime| lifetime.as_secs() > 0);
-    lifetime
-        .ok_or_else(|| "expected a duration of at least a second, such as 12h or 30d".to_owned())
+fn duration(text: &str) -> Result<Duration, &'static str> {
+    let duration = humantime::parse_duration(text).ok().filter(|duration| duration.as_secs() > 0);
+    duration.ok_or("expected a duration of at least a second, such as 90s, 12h or 30d")
 }

@@ -396,6 +396,11 @@ impl<'a, 'c> Run<'a, 'c> {
             self.exchange.lend_client().0.connection.unsubscribe(ping).await.ok();
         }
         self.exchange.close().await.ok();
-        Gathered { results: self.results, places: self.places, silent_namesakes: self.namesakes }
+        Gathered {
+            results: self.results,
+            places: self.places,
+            silent_namesakes: self.namesakes,
+            is_followed: false,
+        }
     }
 }

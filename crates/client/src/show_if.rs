@@ -73,6 +73,11 @@ impl Condition {
     }
 }
 
+/// Returns true if one of the conditions tests this output.
+pub(crate) fn tests_output(conditions: &[Condition], name: &str) -> bool {
+    conditions.iter().any(|condition| condition.output.name == name)
+}
+
 /// Tests the data of a successful reply. All conditions must hold.
 pub(crate) fn test<'a>(conditions: &'a [Condition], data: &Map<String, Value>) -> Match<'a> {
     let mut result = Match::Yes;

@@ -140,7 +140,7 @@ impl<'a> Exceptions<'a> {
     /// Refuses a result of the command's own action that `--show-if` has narrowed.
     fn check_selections(&self, work: &Work) -> Result<(), CommandError> {
         let mut selections = self.lists.iter().flat_map(|list| &list.selections);
-        if !selections.any(|(agent, action)| work.action == Work::request(agent, action)) {
+        if !selections.any(|(agent, action)| work.is_request(agent, action)) {
             return Ok(());
         }
         let problem = format!(

@@ -4,6 +4,7 @@ mod absent;
 mod help;
 mod print;
 mod run;
+mod wait;
 mod warnings;
 
 use std::process::ExitCode;

@@ -153,7 +153,8 @@ impl View {
             columns,
             lines: lines.saturating_sub(taken).max(TABLE_LINES_MIN),
         });
-        let names_failures = self.conditions.is_empty() || stream == Stream::Err;
+        let names_failures =
+            self.conditions.is_empty() || stream == Stream::Err || fleet.is_followed();
         groups_text(&groups, Form { space, has_regions, names_failures, style: console.style })
     }
 }

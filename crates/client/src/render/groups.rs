@@ -134,6 +134,7 @@ impl<'g> Rows<'g> {
                     rows.failures.push(gap("failed earlier", message))
                 }
                 Status::NotRun(reason) => rows.failures.push(gap("not run", reason)),
+                Status::Unknown(reason) => rows.failures.push(gap("unknown", reason)),
                 Status::Unreported(reason) => rows.failures.push(gap("state not reported", reason)),
                 Status::Running => rows.gaps.push(gap("still running", "")),
                 Status::Unexpected => rows.gaps.push(gap("unexpected reply", "")),

@@ -50,15 +50,11 @@ pub fn replies(
     layout: impl Into<Layout>,
 ) -> String {
     let layout: Layout = layout.into();
-    let (good, failed): (Vec<_>, Vec<_>) =
-        results.replies.iter().partition(|reply| reply.status.is_ok());
-    let shown = failed.into_iter().chain(good).filter(|reply| show.shows(action, reply.status));
     let mut out = String::new();
-    for reply in shown {
+    for reply in shown(results, action, show) {
         out.push_str(&header(reply, layout.style));
         if verbose {
-            let data = Value::Object(reply.data.clone());
-            out.push_str(&format!("   {}\n\n", pretty(&data, 3)));
+            out.push_str(&as_received(reply));
         } else if reply.status.is_ok() {
             out.push_str(&outputs(reply, action, layout));
         } else {
@@ -67,6 +63,42 @@ pub fn replies(
         }
     }
     out
+}
+
+/// Formats the results of `--wait` like [`replies`]. A failure keeps its outputs, because the output of a
+/// command is what explains its exit code.
+pub(crate) fn result_blocks(
+    results: &Results,
+    action: &Action,
+    show: Show,
+    verbose: bool,
+    layout: Layout,
+) -> String {
+    let block = |reply: &RpcReply| {
+        let name = if reply.status.is_ok() {
+            reply.sender.clone()
+        } else {
+            layout.style.red(&reply.sender)
+        };
+        let body = if verbose { as_received(reply) } else { outputs(reply, action, layout) };
+        format!("{name}\n{body}")
+    };
+    shown(results, action, show).map(block).collect()
+}
+
+/// Returns the selected replies, beginning with the failures.
+fn shown<'a>(
+    results: &'a Results,
+    action: &'a Action,
+    show: Show,
+) -> impl Iterator<Item = &'a RpcReply> {
+    let (good, failed): (Vec<_>, Vec<_>) =
+        results.replies.iter().partition(|reply| reply.status.is_ok());
+    failed.into_iter().chain(good).filter(move |reply| show.shows(action, reply.status))
+}
+
+fn as_received(reply: &RpcReply) -> String {
+    format!("   {}\n\n", pretty(&Value::Object(reply.data.clone()), 3))
 }
 
 /// Returns the names of the nodes with selected replies, one on each line. Each name occurs once,

@@ -13,12 +13,14 @@ pub(crate) struct Gathered {
     pub(crate) places: Vec<Place>,
     /// The asked nodes that have not replied, among those whose name a node of another region has too.
     pub(crate) silent_namesakes: BTreeSet<(String, Place)>,
+    /// True if the client has made each reply from a node's result, for `--wait`.
+    pub(crate) is_followed: bool,
 }
 
 impl Gathered {
     /// Begins with results that have no replies yet.
     pub(crate) fn new(results: Results) -> Self {
-        Self { results, places: Vec::new(), silent_namesakes: BTreeSet::new() }
+        Self { results, places: Vec::new(), silent_namesakes: BTreeSet::new(), is_followed: false }
     }
 
     pub(crate) fn replies(&self) -> impl Iterator<Item = (&RpcReply, &Place)> {
@@ -40,6 +42,6 @@ impl Gathered {
         let Results { agent, action, stats, .. } = &self.results;
         let results =
             Results { agent: agent.clone(), action: action.clone(), replies, stats: stats.clone() };
-        Self { results, places, silent_namesakes: self.silent_namesakes.clone() }
+        Self { results, places, silent_namesakes: self.silent_namesakes.clone(), ..*self }
     }
 }

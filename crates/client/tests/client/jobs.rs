@@ -19,6 +19,7 @@ mod spared;
 mod task_states;
 mod unasked;
 mod undone;
+mod waiting;
 
 use std::fs::{self, File};
 use std::sync::{Arc, Mutex};

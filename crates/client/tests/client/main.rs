@@ -24,6 +24,7 @@ mod node_text;
 mod nodes;
 mod openbolt;
 mod playbook;
+mod puppet_nodes;
 mod reach;
 mod real;
 mod req;

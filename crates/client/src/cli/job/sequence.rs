@@ -1,5 +1,7 @@
 //! The order in which `req` and `tasks run` work on a job: open, select, begin, store, lend and end.
 
+use std::collections::BTreeSet;
+
 use antiphon_errors::Exit;
 use antiphon_playbook::Count;
 use antiphon_wire::Identity;
@@ -12,7 +14,7 @@ use crate::cli::session::Session;
 use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
 use crate::discovery::{Source, Wanted};
 use crate::job::{Access, Acting, Job, Work};
-use crate::limit::Limit;
+use crate::limit::{Limit, Pick};
 use crate::outcome::{Offer, Run};
 
 /// One run of a job, as the command line describes it.
@@ -35,6 +37,8 @@ pub(in crate::cli) struct Chosen {
     pub(in crate::cli) found: Found,
     /// The nodes that were named, and have not answered a ping. They are not asked.
     pub(in crate::cli) absent: Vec<Identity>,
+    /// With `--wait`, the nodes beyond `--limit`, in the order in which they replace disabled ones.
+    pub(in crate::cli) reserve: Vec<Identity>,
 }
 
 /// The steps in which the commands differ, in the order in which [`Sequence::run`] calls them.
@@ -92,6 +96,8 @@ impl Sequence<'_> {
         }
         let mut job = open.job;
         let pick = batch.pick(session.client.config.limit_random);
+        let needs_reserve = limit.is_some() && matches!(acting, Acting::Followed(_));
+        let candidates = if needs_reserve { chosen.found.nodes.clone() } else { Vec::new() };
         if let Some(limit) = limit.filter(|_| !job.is_named()) {
             chosen.found.nodes = limit.apply(chosen.found.nodes, pick);
         }
@@ -101,6 +107,7 @@ impl Sequence<'_> {
         let has_gap = has_gap || !chosen.absent.is_empty();
         // The limit of a named job comes last, so that no place goes to a listed node that is offline.
         chosen.found.nodes = job.choose(chosen.found.nodes, pick);
+        chosen.keep_in_reserve(candidates, pick);
 
         begin(&mut job, &chosen.found.nodes, acting, session.client).await?;
         if !is_harmless && !chosen.found.nodes.is_empty() {
@@ -114,6 +121,19 @@ impl Sequence<'_> {
         warning.iter().for_each(|line| session.console.say(line));
         let run = Run { offer: offer(limit, has_gap || job.has_unasked()), is_playbook: false };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)
+    }
+}
+
+impl Chosen {
+    /// Sets the reserve to those of the candidates that could be asked, and are not chosen.
+    fn keep_in_reserve(&mut self, mut candidates: Vec<Identity>, pick: Pick) {
+        if candidates.is_empty() {
+            return;
+        }
+        let taken: BTreeSet<_> = self.found.nodes.iter().chain(&self.absent).collect();
+        let unexported = &self.found.reach.unexported;
+        candidates.retain(|node| !taken.contains(node) && !unexported.contains(node.as_str()));
+        self.reserve = Limit::Count(candidates.len()).apply(candidates, pick);
     }
 }
 

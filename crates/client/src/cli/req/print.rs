@@ -18,6 +18,7 @@ use crate::missed::UNKNOWN_REGION;
 use crate::regions::Place;
 use crate::render::{self, Additions, Show};
 use crate::results::{Results, RpcReply};
+use crate::rollout::RESULT;
 use crate::rpc::Gathered;
 use crate::show_if::{self, Match};
 use crate::text::some_nodes;
@@ -53,7 +54,20 @@ impl ReqArgs {
             let footer = if self.verbose { render::verbose_footer } else { render::finished_line };
             session.console.print(&footer(&results.stats, style))?;
         } else if self.senders {
-            verdict = self.print_senders(results, action, verdict, session.console)?;
+            // With `--wait`, the list has only the nodes that are done, unless an option selects others.
+            let unless_given = if gathered.is_followed && view.conditions.is_empty() {
+                Show::Ok
+            } else {
+                Show::All
+            };
+            let show = if self.display.is_some() { self.show() } else { unless_given };
+            let names = render::senders(results, action, show);
+            let (names, with_names) = plain_names(names.lines(), verdict, session.console);
+            verdict = with_names;
+            session.console.print(&names)?;
+            if self.display.is_none() && !gathered.is_followed {
+                warn_of_failed_senders(results, action, session.console);
+            }
         } else if self.format.is_document() {
             let configured = session.client.own_region.clone();
             // Only replies from the client's own region are worth a question to the gateways.
@@ -73,7 +87,8 @@ impl ReqArgs {
         } else {
             let is_selected = !view.conditions.is_empty() && self.display.is_none();
             let show = if is_selected { Show::All } else { self.show() };
-            let mut text = render::replies(results, action, show, self.verbose, session.layout());
+            let blocks = if gathered.is_followed { render::result_blocks } else { render::replies };
+            let mut text = blocks(results, action, show, self.verbose, session.layout());
             text.push_str(&render::summaries(results, action, session.layout()));
             text.push('\n');
             let footer = if self.verbose { render::verbose_footer } else { render::footer };
@@ -97,8 +112,11 @@ impl ReqArgs {
             return Cow::Borrowed(gathered);
         }
         let mut not_numbers = BTreeMap::<_, BTreeSet<_>>::new();
+        // Only a condition on the result itself passes on nodes that are not done.
+        let may_select_failures =
+            gathered.is_followed && show_if::tests_output(&view.conditions, RESULT);
         let selected = gathered.select(|reply| {
-            if !reply.status.is_ok() {
+            if !reply.status.is_ok() && !may_select_failures {
                 console.warn(&format!("{} failed: {}", reply.sender, reply.reason()));
                 return false;
             }
@@ -132,30 +150,24 @@ impl ReqArgs {
         }
         if !self.is_terse() || console.progress {
             let count = selected.results.replies.len();
-            console.say(&format!("--show-if selects {count} of {} successful replies", stats.ok));
+            let all = if may_select_failures {
+                human::count(gathered.results.replies.len() as u64, "result")
+            } else {
+                format!("{} successful replies", stats.ok)
+            };
+            console.say(&format!("--show-if selects {count} of {all}"));
         }
         Cow::Owned(selected)
     }
+}
 
-    fn print_senders(
-        &self,
-        results: &Results,
-        action: &Action,
-        verdict: Verdict,
-        console: &mut Console,
-    ) -> Result<Verdict, CommandError> {
-        let show = if self.display.is_some() { self.show() } else { Show::All };
-        let (names, verdict) =
-            plain_names(render::senders(results, action, show).lines(), verdict, console);
-        console.print(&names)?;
-        let failed = render::senders(results, action, Show::Failed);
-        if self.display.is_none() && !failed.is_empty() {
-            console.warn(&format!(
-                "the list includes nodes on which the action failed: {}; to list only the others, use --display ok",
-                some_nodes(failed.lines(), NAMED)
-            ));
-        }
-        Ok(verdict)
+fn warn_of_failed_senders(results: &Results, action: &Action, console: &mut Console) {
+    let failed = render::senders(results, action, Show::Failed);
+    if !failed.is_empty() {
+        console.warn(&format!(
+            "the list includes nodes on which the action failed: {}; to list only the others, use --display ok",
+            some_nodes(failed.lines(), NAMED)
+        ));
     }
 }
 

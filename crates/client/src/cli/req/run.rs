@@ -1,6 +1,7 @@
 //! Plans and sends the request of `antiphon req`.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use antiphon_errors::Exit;
 use antiphon_wire::{Filter, Identity};
@@ -11,7 +12,8 @@ use super::super::job::{Chosen, Sequence, Steps};
 use super::super::progress::call_with_bar_on;
 use super::super::{CommandError, Verdict, job};
 use super::print::Report;
-use super::{DisplayArg, ReqArgs, absent};
+use super::wait::{WAIT, Wait};
+use super::{DisplayArg, ReqArgs, absent, warnings};
 use crate::cli::session::Session;
 use crate::cli::view::View;
 use crate::client::Client;
@@ -23,6 +25,7 @@ use crate::limit::Limit;
 use crate::options::Options;
 use crate::reach::{Audience, Guess};
 use crate::results::{Results, Stats};
+use crate::rollout::{FollowedWork, avoid_splay};
 use crate::rpc::{Call, Gathered, Recipients, send_only};
 
 /// The agent whose requests change nothing, so that they need no stored job.
@@ -31,9 +34,11 @@ const HARMLESS_AGENT: &str = "rpcutil";
 /// A request, checked as far as possible without a broker.
 pub(super) struct Plan {
     ddl: AgentDdl,
-    action: Action,
-    data: Map<String, Value>,
-    wanted: Wanted,
+    /// The action. With `--wait`, it has the outputs of its results.
+    pub(super) action: Action,
+    pub(super) data: Map<String, Value>,
+    pub(super) wanted: Wanted,
+    pub(super) wait: Option<Wait>,
     limit: Option<Limit>,
     view: View,
 }
@@ -65,7 +70,7 @@ impl Steps for RequestSteps<'_> {
                 .console
                 .say(&format!("Discovering nodes using the {method} method .... {count}"));
         }
-        Ok(Chosen { found, absent: Vec::new() })
+        Ok(Chosen { found, ..Chosen::default() })
     }
 
     async fn prepare(
@@ -80,14 +85,20 @@ impl Steps for RequestSteps<'_> {
 
     async fn act(
         &self,
-        Chosen { found, absent }: &mut Chosen,
+        chosen: &mut Chosen,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
-        if found.nodes.is_empty() && absent.is_empty() {
-            self.args.print_empty(self.plan, found, session).await
-        } else {
-            self.args.send(self.plan, found, absent, session).await
+        if let Some(wait) = self.plan.wait {
+            return Box::pin(self.args.follow(self.plan, wait, chosen, session)).await;
         }
+        let Chosen { found, absent, .. } = chosen;
+        if found.nodes.is_empty() && absent.is_empty() {
+            return self.args.print_empty(self.plan, found, session).await;
+        }
+        warnings::before_sending(self.args, session);
+        let verdict = self.args.send(self.plan, found, absent, session).await?;
+        warnings::after_replies(self.args, session.console);
+        Ok(verdict)
     }
 }
 
@@ -96,7 +107,11 @@ impl ReqArgs {
         self.connect.check_region()?;
         self.filter.check_for_action()?;
         let ddl = find(&self.agent, &config.libraries)?;
-        let action = ddl.action(&self.action)?.clone();
+        let mut action = ddl.action(&self.action)?.clone();
+        let wait = Wait::of(self, options)?;
+        if let Some(wait) = wait {
+            action = wait.work.with_result_outputs(action);
+        }
         let wanted = self.filter.wanted_for(&self.agent, &self.action, config)?;
         if ddl.metadata.service {
             self.discovery.check_service(&wanted)?;
@@ -107,14 +122,12 @@ impl ReqArgs {
                 "selects only successful replies, so --display failed would show none".to_owned();
             return Err(CommandError::Option { option: "--show-if", problem });
         }
-        Ok(Plan {
-            view,
-            data: action.inputs(&self.inputs)?,
-            action,
-            wanted,
-            limit: self.batch.limit()?,
-            ddl,
-        })
+        let mut data = action.inputs(&self.inputs)?;
+        let is_puppet_run = wait.is_some_and(|wait| wait.work == FollowedWork::PuppetRun);
+        if is_puppet_run && self.batch.batches().is_some() {
+            avoid_splay(&mut data);
+        }
+        Ok(Plan { view, data, wait, action, wanted, limit: self.batch.limit()?, ddl })
     }
 
     /// Finds the nodes, runs the action and prints the replies.
@@ -139,7 +152,7 @@ impl ReqArgs {
             batch: &self.batch,
             limit: plan.limit,
             stop_at,
-            acting: Acting::Action,
+            acting: if plan.wait.is_some() { Acting::Followed(None) } else { Acting::Action },
             is_harmless: self.agent == HARMLESS_AGENT,
         };
         sequence.run(&RequestSteps { args: self, plan }, session).await
@@ -156,6 +169,7 @@ impl ReqArgs {
             job::given_option(client).into_iter().chain(has_stop_at.then_some(job::STOP_AT));
         let (option, problem) = if plan.is_for_any_node() {
             let option = given.next().or(job::from_job(client).map(|_| job::FROM_JOB));
+            let option = option.or(plan.wait.map(|_| WAIT));
             (option, format!("{} is a service, which any node may answer", self.agent))
         } else if self.reply_to.is_some() {
             let problem = "with --reply-to, the command cannot know which nodes have acted";
@@ -171,8 +185,9 @@ impl ReqArgs {
         let given: BTreeSet<_> = pairs.map(|(name, _)| name.to_lowercase()).collect();
         let mut compared = plan.data.clone();
         compared.retain(|name, _| given.contains(name));
+        let name = if plan.wait.is_some() { Work::followed_request } else { Work::request };
         Ok(Work {
-            action: Work::request(&self.agent, &self.action),
+            action: name(&self.agent, &self.action),
             selection: job::selection_of_command(&plan.wanted, way, &self.batch, client).await?,
             inputs: Inputs { compared: compared.into(), all: plan.data.clone().into() },
             has_secrets: false,
@@ -224,7 +239,7 @@ impl ReqArgs {
         Ok(Verdict::Good)
     }
 
-    fn no_replies(&self) -> Gathered {
+    pub(super) fn no_replies(&self) -> Gathered {
         Gathered::new(Results {
             agent: self.agent.clone(),
             action: self.action.clone(),
@@ -293,7 +308,6 @@ impl ReqArgs {
     }
 
     fn call<'a>(&self, plan: &'a Plan, nodes: Option<&'a [Identity]>, client: &Client) -> Call<'a> {
-        let listen = self.discovery.discovery_timeout.unwrap_or(client.config.discovery_timeout);
         Call {
             ddl: &plan.ddl,
             action: &plan.action.name,
@@ -301,8 +315,13 @@ impl ReqArgs {
             collective: &plan.wanted.collective,
             nodes,
             batches: self.batch.batches(),
-            timeout: self.timeout.unwrap_or(listen.saturating_add(plan.ddl.timeout())),
+            timeout: self.reply_timeout(plan, client),
         }
+    }
+
+    pub(super) fn reply_timeout(&self, plan: &Plan, client: &Client) -> Duration {
+        let listen = self.discovery.discovery_timeout.unwrap_or(client.config.discovery_timeout);
+        self.timeout.unwrap_or(listen.saturating_add(plan.ddl.timeout()))
     }
 
     /// Returns true if the output is meant for programs only.

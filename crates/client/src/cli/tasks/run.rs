@@ -108,7 +108,7 @@ impl Steps for TaskSteps<'_> {
     async fn find(&self, way: Way, session: &mut Session<'_>) -> Result<Chosen, CommandError> {
         let (found, absent) =
             self.args.discovery.follow_to_answering(way, self.wanted, session).await?;
-        Ok(Chosen { found, absent })
+        Ok(Chosen { found, absent, ..Chosen::default() })
     }
 
     async fn prepare(
@@ -239,7 +239,7 @@ impl RunArgs {
         plan: &Plan,
         run: &Run<'_>,
         wanted: &Wanted,
-        Chosen { found, absent }: &mut Chosen,
+        Chosen { found, absent, .. }: &mut Chosen,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         let region = region::name(plan.region.as_deref(), session.client).await;

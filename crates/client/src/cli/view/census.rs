@@ -11,6 +11,8 @@ use crate::job::{Gap, Reason, Scope, State};
 use crate::missed::UNKNOWN_REGION;
 use crate::regions::Place;
 use crate::render::TaskReply;
+use crate::results::RpcReply;
+use crate::rollout::ResultKind;
 use crate::rpc::{Gathered, INVALID_REPLY};
 use crate::show_if::{self, Condition, Match};
 use crate::tasks;
@@ -36,6 +38,11 @@ impl Fleet<'_> {
         }
     }
 
+    /// Returns true if the replies are the results of `--wait`.
+    pub(super) fn is_followed(&self) -> bool {
+        matches!(&self.replies, Replies::Action(gathered) if gathered.is_followed)
+    }
+
     /// Returns true if there is a sign of a region besides the client's own.
     pub(super) fn has_other_regions(&self, client: &Client) -> bool {
         let missing = self.found.reach.shortfall.regions();
@@ -46,7 +53,10 @@ impl Fleet<'_> {
     pub(super) fn failed(&self) -> BTreeSet<&str> {
         match &self.replies {
             Replies::Action(gathered) => {
-                let failed = gathered.results.replies.iter().filter(|reply| !reply.status.is_ok());
+                let failed = gathered.results.replies.iter().filter(|reply| {
+                    !reply.status.is_ok()
+                        && matches!(status_of_failure(reply, gathered), Status::Failed(_))
+                });
                 failed.map(|reply| reply.sender.as_str()).collect()
             }
             Replies::Task(replies) => replies
@@ -198,7 +208,7 @@ fn add_replies<'c>(
     for (reply, place) in gathered.replies() {
         let node = node(&reply.sender, place);
         if !reply.status.is_ok() {
-            census.add_other_reply(node, Status::Failed(reply.reason()));
+            census.add_other_reply(node, status_of_failure(reply, gathered));
             continue;
         }
         match show_if::test(conditions, &reply.data) {
@@ -210,6 +220,20 @@ fn add_replies<'c>(
     }
     for (name, place) in &gathered.silent_namesakes {
         census.add(node(name, place), Status::Silent);
+    }
+}
+
+/// Returns the row for a reply whose status is not 0. With `--wait`, that is not always a failure.
+fn status_of_failure<'c>(reply: &'c RpcReply, gathered: &Gathered) -> Status<'c> {
+    let is = |kind: ResultKind| gathered.is_followed && kind.is_result_in(reply);
+    if is(ResultKind::NotRun) {
+        Status::NotRun(reply.reason())
+    } else if is(ResultKind::Unknown) {
+        Status::Unknown(reply.reason())
+    } else if is(ResultKind::Running) {
+        Status::Running
+    } else {
+        Status::Failed(reply.reason())
     }
 }
 

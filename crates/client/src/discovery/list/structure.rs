@@ -176,7 +176,7 @@ fn add_object(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
         let silent = stats.and_then(|stats| stats.get("no_responses")?.as_array());
         names.silent.extend(silent.into_iter().flatten().filter_map(Value::as_str).map(Into::into));
         let add_one = |reply: &Value| match reply {
-            Value::Object(reply) => add_reply(reply, names),
+            Value::Object(reply) => add_reply(reply, is_selection, names),
             other @ (Value::Null
             | Value::Bool(_)
             | Value::Number(_)
@@ -187,7 +187,7 @@ fn add_object(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
     }
     let has_list = lists(fields).next().is_some();
     if !has_list && fields.contains_key("statuscode") {
-        return add_reply(fields, names);
+        return add_reply(fields, false, names);
     }
     match names.purpose {
         Purpose::Ask if has_list => add_only_list(lists(fields), names),
@@ -206,7 +206,8 @@ fn replies(fields: &Fields) -> Option<(&'static str, &[Value])> {
     Some((key, fields.get(key)?.as_array()?))
 }
 
-fn add_reply(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
+/// Adds the node of a reply. A failed one is passed on only if `--show-if` has selected it.
+fn add_reply(fields: &Fields, is_selected: bool, names: &mut Names) -> Result<(), Mistake> {
     let (_, name) = name_field(fields).ok_or_else(|| no_name(fields))?;
     match fields.get("state").and_then(Value::as_str) {
         Some(NOT_RUN) if names.purpose == Purpose::Spare => return Ok(()),
@@ -214,7 +215,7 @@ fn add_reply(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
         Some(_) | None => {}
     }
     let has_failed = fields.get("statuscode").is_some_and(|code| *code != 0);
-    Ok(if has_failed { names.add_failed(name) } else { names.add_sender(name) }?)
+    Ok(if has_failed && !is_selected { names.add_failed(name) } else { names.add_sender(name) }?)
 }
 
 /// Returns the preferred key with a name, and that name.

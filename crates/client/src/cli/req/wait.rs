@@ -1,0 +1,160 @@
+//! `antiphon req --wait`: follows the work on each node to its end, and stores the results in the job.
+
+mod report;
+mod screen;
+
+use std::collections::BTreeMap;
+
+use antiphon_wire::Identity;
+
+use self::screen::Screen;
+use super::ReqArgs;
+use super::run::Plan;
+use crate::cli::job::Chosen;
+use crate::cli::session::Session;
+use crate::cli::{CommandError, Verdict};
+use crate::client::Client;
+use crate::job::{Job, JobError, NodeResult, State};
+use crate::options::Options;
+use crate::rollout::{
+    Change, Driver, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, StopAt,
+    Window,
+};
+
+pub(super) const WAIT: &str = "--wait";
+
+/// The options of `--wait`, checked against the action.
+#[derive(Clone, Copy)]
+pub(super) struct Wait {
+    pub(super) work: FollowedWork,
+    limits: RunLimits,
+}
+
+impl Wait {
+    /// Returns `None` without `--wait`.
+    pub(super) fn of(request: &ReqArgs, options: &Options) -> Result<Option<Self>, CommandError> {
+        if !options.wait {
+            return Ok(None);
+        }
+        let ReqArgs { agent, action, .. } = request;
+        let Some(work) = FollowedWork::of(agent, action) else {
+            let problem =
+                format!("works only with puppet runonce and shell run, not with {agent} {action}");
+            return Err(CommandError::Option { option: WAIT, problem });
+        };
+        let given =
+            [("--start-timeout", options.start_timeout), ("--run-timeout", options.run_timeout)];
+        if let Some((option, _)) = given.into_iter().find(|(_, limit)| limit.is_some())
+            && work == FollowedWork::ShellCommand
+        {
+            let problem = "applies only to Puppet runs; to limit a command, give it the input timeout=SECONDS";
+            return Err(CommandError::Option { option, problem: problem.to_owned() });
+        }
+        let default = RunLimits::default();
+        let limits = RunLimits {
+            start: options.start_timeout.unwrap_or(default.start),
+            end: options.run_timeout.unwrap_or(default.end),
+        };
+        Ok(Some(Self { work, limits }))
+    }
+}
+
+impl ReqArgs {
+    /// Starts the work on the chosen nodes, follows it there and on the nodes of earlier commands, and
+    /// prints the results.
+    pub(super) async fn follow(
+        &self,
+        plan: &Plan,
+        wait: Wait,
+        chosen: &mut Chosen,
+        session: &mut Session<'_>,
+    ) -> Result<Verdict, CommandError> {
+        let earlier = earlier_starts(&mut session.client.job);
+        let settings = self.settings(plan, wait, &earlier, session.client);
+        let nodes = std::mem::take(&mut chosen.found.nodes);
+        let window = Window::new(settings, nodes, std::mem::take(&mut chosen.reserve));
+        let requests = Requests {
+            agent: &self.agent,
+            action: &self.action,
+            collective: &plan.wanted.collective,
+            collectives: &BTreeMap::new(),
+        };
+        let mut driver = Driver::new(window, earlier, requests).watching_routes();
+        let mut screen = Screen::new(!self.no_progress, session.console);
+        let started = std::time::SystemTime::now();
+        while !driver.is_over() {
+            let step = driver.step(session.client).await;
+            store(&step.changes, &mut session.client.job)?;
+            screen.show(&step, &driver.window, session.console);
+        }
+        drop(screen);
+        let end = driver.close(session.client).await;
+        let verdict = self.report(plan, &end, started, chosen, session).await?;
+        end.error.map_or(Ok(verdict), |error| Err(error.into()))
+    }
+
+    fn settings(
+        &self,
+        plan: &Plan,
+        wait: Wait,
+        earlier: &[EarlierStart],
+        client: &Client,
+    ) -> Settings {
+        // The window counts the silent nodes itself, because it may still learn that they have succeeded.
+        let followed_again = earlier.iter().filter(|start| start.is_silent).count();
+        let stop_at = client.job.allowed_failures().map(|allowed| StopAt {
+            allowed,
+            earlier: client.job.failures().saturating_sub(followed_again),
+        });
+        Settings {
+            work: wait.work,
+            inputs: plan.data.clone(),
+            batches: self.batch.batches(),
+            stop_at,
+            reply_timeout: self.reply_timeout(plan, client),
+            limits: wait.limits,
+            is_strict: client.is_strict,
+        }
+    }
+}
+
+fn earlier_starts(job: &mut Job) -> Vec<EarlierStart> {
+    let starts = job.take_over_starts().into_iter();
+    starts
+        .map(|(node, start, state)| EarlierStart { node, start, is_silent: state == State::Silent })
+        .collect()
+}
+
+/// Writes changes to the job, and waits until they are on the disk.
+fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<(), JobError> {
+    for (node, change) in changes {
+        let (state, message) = match change {
+            Change::Added => {
+                job.add_substitute(node)?;
+                continue;
+            }
+            Change::Running(acceptance) => {
+                job.set_running(node, *acceptance);
+                continue;
+            }
+            Change::Busy => (State::Missed, "another Puppet run was in progress".to_owned()),
+            Change::Result(result) => match result.kind {
+                ResultKind::Disabled => {
+                    job.set_disabled(node, format!("not run: {}", result.message));
+                    continue;
+                }
+                ResultKind::Changed
+                | ResultKind::Unchanged
+                | ResultKind::Pending
+                | ResultKind::Succeeded => (State::Done, result.note().to_owned()),
+                ResultKind::Failed => (State::Failed, result.message.clone()),
+                ResultKind::NotRun => (State::Failed, format!("not run: {}", result.message)),
+                ResultKind::Unknown | ResultKind::Running => {
+                    (State::Silent, result.message.clone())
+                }
+            },
+        };
+        job.set_followed_state(node, NodeResult { state, message });
+    }
+    job.save()
+}
