@@ -26,6 +26,8 @@ pub(crate) struct NodeFiles {
     classes: PathBuf,
     tasks: PathBuf,
     jobs: PathBuf,
+    /// The folder in which the simulated Puppet looks for the file that makes its runs fail.
+    puppet_state: PathBuf,
 }
 
 impl NodeFiles {
@@ -40,6 +42,7 @@ impl NodeFiles {
             classes: file("-classes.txt"),
             tasks: file("-tasks"),
             jobs: file("-jobs"),
+            puppet_state: region.to_owned(),
         }
     }
 }
@@ -118,7 +121,7 @@ impl Node<'_> {
             // Packages, services and Puppet are simulated, so that the lab does not change the
             // machine. Commands of callers and Puppet tasks do run, as the user of the lab.
             "backends": { "simulated": true },
-            "agents": { "shell": true, "jobs": files.jobs },
+            "agents": { "shell": true, "jobs": files.jobs, "puppet_state": files.puppet_state },
             "tasks": { "modules": self.modules, "spool": files.tasks },
             // All callers with a certificate from the lab's CA may use all actions.
             "authorization": { "enabled": false },

@@ -199,7 +199,7 @@ fn machine_agent(name: &str, config: &AgentsConfig) -> Option<Agent> {
             Agent::new(&PUPPET_DDL, Handler::Puppet(puppet))
         }
         ("puppet", true) => {
-            let puppet = Puppet::Simulated(SimulatedPuppet::default());
+            let puppet = Puppet::Simulated(SimulatedPuppet::new(config.puppet_state.as_deref()));
             Agent::new(&PUPPET_DDL, Handler::Puppet(Arc::new(puppet)))
         }
         _ => return None,

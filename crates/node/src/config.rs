@@ -216,7 +216,7 @@ pub struct AgentsConfig {
     /// `None` means `/var/lib/antiphon-node/jobs`.
     pub jobs: Option<PathBuf>,
     /// The folder for Puppet's state. `None` means the place that Puppet reports, or that its
-    /// packages use.
+    /// packages use. Simulated runs fail while it contains a file `puppet-error`.
     pub puppet_state: Option<PathBuf>,
     /// True if callers may choose the server for a run of Puppet.
     pub puppet_server_override: bool,

@@ -6,9 +6,10 @@ use std::time::{Duration, UNIX_EPOCH};
 use antiphon_errors::with_sources;
 use serde_json::{Map, Value, json};
 use tokio::runtime::Handle;
+use tracing::warn;
 
 use super::{Failure, outcome};
-use crate::backend::puppet::{Located, Puppet, PuppetError, PuppetState, Summary};
+use crate::backend::puppet::{Located, Puppet, PuppetError, PuppetState, RunLog, Summary};
 use crate::config::PuppetSplay;
 use crate::node::Node;
 use crate::rpc::{Answer, Call};
@@ -18,19 +19,26 @@ pub(super) async fn run(call: &Call, puppet: &Arc<Puppet>, node: &Node) -> Answe
     let now = node.clock.unix_seconds();
     let result = match call.action.as_str() {
         // This starts a process, which must happen within the runtime.
-        "runonce" => run_once(call, puppet, node, now).await.map_err(|error| {
+        "runonce" => run_once(call, puppet, node).await.map_err(|error| {
             Failure::new(
                 with_sources(&error),
                 json!({ "summary": with_sources(&error), "initiated_at": 0 }),
             )
         }),
-        "status" => blocking(puppet, move |puppet| Ok(status(&puppet.state()?, now))).await,
-        "enable" => blocking(puppet, enable).await,
+        "status" => blocking(puppet, move |puppet| Ok(status(&puppet.state(now)?, now))).await,
+        "enable" => blocking(puppet, move |puppet| enable(puppet, now)).await,
         "disable" => {
             let reason = disable_reason(call, now);
-            blocking(puppet, move |puppet| disable(puppet, &reason)).await
+            blocking(puppet, move |puppet| disable(puppet, &reason, now)).await
         }
-        "last_run_summary" => blocking(puppet, move |puppet| summary(puppet, now)).await,
+        "last_run_summary" => {
+            let wants_log = call.data.get("logs").and_then(Value::as_bool) == Some(true);
+            blocking(puppet, move |puppet| {
+                let log = if wants_log { readable_log(puppet, now) } else { RunLog::default() };
+                summary(puppet, &log, now)
+            })
+            .await
+        }
         _ => return super::unknown_action(call),
     };
     outcome(result, puppet.is_simulated())
@@ -85,9 +93,9 @@ fn in_words(seconds: u64) -> String {
     humantime::format_duration(Duration::from_secs(seconds)).to_string()
 }
 
-fn enable(puppet: &Located<'_>) -> Result<Value, Failure> {
+fn enable(puppet: &Located<'_>, now: u64) -> Result<Value, Failure> {
     let changed = puppet.enable().map(|()| "Successfully enabled Puppet".to_owned());
-    switched(puppet, changed, "Could not enable Puppet")
+    switched(puppet, changed, "Could not enable Puppet", now)
 }
 
 /// Returns the reason that the caller gives, or else the caller and the time.
@@ -103,10 +111,10 @@ fn disable_reason(call: &Call, now: u64) -> String {
     }
 }
 
-fn disable(puppet: &Located<'_>, reason: &str) -> Result<Value, Failure> {
+fn disable(puppet: &Located<'_>, reason: &str, now: u64) -> Result<Value, Failure> {
     let changed =
         puppet.disable(reason).map(|()| format!("Successfully disabled Puppet: {reason}"));
-    switched(puppet, changed, "Could not disable Puppet")
+    switched(puppet, changed, "Could not disable Puppet", now)
 }
 
 /// Returns the outputs of `enable` and `disable`, which are the same if the action failed.
@@ -114,8 +122,9 @@ fn switched(
     puppet: &Located<'_>,
     changed: Result<String, PuppetError>,
     failed: &str,
+    now: u64,
 ) -> Result<Value, Failure> {
-    let enabled = puppet.state().ok().map(|state| state.disabled.is_none());
+    let enabled = puppet.state(now).ok().map(|state| state.disabled.is_none());
     match changed {
         Ok(status) => Ok(json!({ "status": status, "enabled": enabled })),
         Err(error) => {
@@ -125,26 +134,22 @@ fn switched(
     }
 }
 
-async fn run_once(
-    call: &Call,
-    puppet: &Arc<Puppet>,
-    node: &Node,
-    now: u64,
-) -> Result<Value, PuppetError> {
+async fn run_once(call: &Call, puppet: &Arc<Puppet>, node: &Node) -> Result<Value, PuppetError> {
     // The server decides about the configuration of the whole machine.
     if !call.text("server").is_empty() && !node.config.agents.puppet_server_override {
         return Err(PuppetError::ServerOverride);
     }
-    let state = blocking(puppet, |puppet| {
-        let state = puppet.state()?;
-        if state.applying {
-            return Err(PuppetError::Applying);
-        }
-        Ok(state.disabled)
-    });
-    if let Some(reason) = state.await? {
+    let clock = node.clock.clone();
+    let state = blocking(puppet, move |puppet| puppet.state(clock.unix_seconds())).await?;
+    if let Some(reason) = state.disabled {
         return Err(PuppetError::Disabled { reason });
     }
+    if state.applying {
+        return Err(PuppetError::Applying);
+    }
+    // Clients take a run that ends after this time for theirs. Locating Puppet's files can take
+    // seconds, in which an earlier run may have ended, so the clock is read only now.
+    let now = node.clock.unix_seconds();
     puppet.run_once(&arguments(&call.data, node.config.agents.puppet_splay), now)?;
     Ok(json!({ "summary": "Started a Puppet run in the background", "initiated_at": now }))
 }
@@ -187,10 +192,18 @@ fn server(text: &str) -> (&str, &str) {
     text.split_once(':').filter(|(_, port)| !port.contains(':')).unwrap_or((text, ""))
 }
 
-/// Returns the statistics of the last run, or zeros if Puppet never ran. The log is in a report of
-/// several megabytes, which this node does not read.
-fn summary(puppet: &Located<'_>, now: u64) -> Result<Value, Failure> {
-    let summary = match puppet.summary() {
+/// Returns the errors of the last run, or an empty log if they cannot be read. The counters are still
+/// useful then, and clients do not take an empty log as proof of a success.
+fn readable_log(puppet: &Located<'_>, now: u64) -> RunLog {
+    puppet.log(now).unwrap_or_else(|error| {
+        warn!(error = with_sources(&error), "cannot read the log of Puppet's last run");
+        RunLog::default()
+    })
+}
+
+/// Returns the statistics of the last run, or zeros if Puppet never ran.
+fn summary(puppet: &Located<'_>, log: &RunLog, now: u64) -> Result<Value, Failure> {
+    let summary = match puppet.summary(now) {
         Err(PuppetError::NeverRan { .. }) => Summary::default(),
         summary => summary?,
     };
@@ -203,7 +216,7 @@ fn summary(puppet: &Located<'_>, now: u64) -> Result<Value, Failure> {
         "total_resources": summary.resources("total"),
         "config_retrieval_time": summary.seconds("config_retrieval"),
         "total_time": summary.seconds("total"),
-        "logs": [],
+        "logs": log.to_reply(),
         "lastrun": summary.last_run(),
         "since_lastrun": since,
         "config_version": summary.config_version(),

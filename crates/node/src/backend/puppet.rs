@@ -1,5 +1,6 @@
 //! Puppet's agent on a machine: its lock and state files, and the `puppet` program.
 
+mod log;
 mod paths;
 mod simulated;
 mod summary;
@@ -17,6 +18,7 @@ use antiphon_text::{Text, read_text};
 
 use super::{ProgramError, Programs};
 
+pub(crate) use log::RunLog;
 pub(crate) use paths::Layout;
 use paths::{Locator, Paths, without_foreign_folders};
 pub(crate) use simulated::SimulatedPuppet;
@@ -60,7 +62,7 @@ pub(crate) enum PuppetError {
     #[error("cannot access {file}")]
     File { file: String, source: std::io::Error },
     #[error("{file}: {detail}")]
-    Summary { file: String, detail: String },
+    Content { file: String, detail: String },
     #[error("Puppet has never run: {file} does not exist")]
     NeverRan { file: String },
     #[error(transparent)]
@@ -119,20 +121,20 @@ impl Puppet {
         match self {
             Self::Machine(machine) => run_once(&machine.programs, arguments),
             Self::Simulated(puppet) => {
-                puppet.run(now);
+                puppet.run(arguments, now);
                 Ok(())
             }
         }
     }
 }
 
-/// All methods read and write small local files.
+/// All methods read and write local files. `now` is in seconds since 1970.
 impl Located<'_> {
     /// Returns the state of the agent.
-    pub(crate) fn state(&self) -> Result<PuppetState, PuppetError> {
+    pub(crate) fn state(&self, now: u64) -> Result<PuppetState, PuppetError> {
         match self {
             Self::Machine(paths) => machine_state(paths),
-            Self::Simulated(puppet) => Ok(puppet.state()),
+            Self::Simulated(puppet) => Ok(puppet.state(now)),
         }
     }
 
@@ -153,10 +155,18 @@ impl Located<'_> {
     }
 
     /// Returns the summary of the last run.
-    pub(crate) fn summary(&self) -> Result<Summary, PuppetError> {
+    pub(crate) fn summary(&self, now: u64) -> Result<Summary, PuppetError> {
         match self {
             Self::Machine(paths) => Summary::read(paths.summary()),
-            Self::Simulated(puppet) => Ok(puppet.summary()),
+            Self::Simulated(puppet) => Ok(puppet.summary(now)),
+        }
+    }
+
+    /// Returns the errors of the last run.
+    pub(crate) fn log(&self, now: u64) -> Result<RunLog, PuppetError> {
+        match self {
+            Self::Machine(paths) => RunLog::read(&paths.report),
+            Self::Simulated(puppet) => Ok(puppet.log(now)),
         }
     }
 
@@ -188,13 +198,16 @@ fn resource_types(file: &Path) -> BTreeMap<String, u64> {
 /// Returns the state of the agent. An unreadable summary is not an error here: the rest of the
 /// state is still useful, and the next run writes a new summary.
 fn machine_state(paths: &Paths) -> Result<PuppetState, PuppetError> {
+    // Puppet writes its summary before it removes its lock. If the lock were read last, a run that
+    // ends in between would seem to have died without a summary.
+    let applying = paths.is_applying();
     let (last_run, summary_fault) = match Summary::read(paths.summary()) {
         Ok(summary) => (summary.last_run(), None),
         Err(PuppetError::NeverRan { .. }) => (0, None),
         Err(error) => (0, Some(with_sources(&error))),
     };
     Ok(PuppetState {
-        applying: paths.is_applying(),
+        applying,
         daemon_present: paths.has_daemon(),
         disabled: disabled_reason(&paths.disabled_lock)?,
         last_run,
@@ -270,11 +283,11 @@ mod tests {
     fn lock_files_are_those_of_puppet() {
         let folder = tempfile::tempdir().unwrap();
         let puppet = Located::Machine(Paths::around(folder.path()));
-        assert_eq!(puppet.state().unwrap(), PuppetState::default());
+        assert_eq!(puppet.state(0).unwrap(), PuppetState::default());
         puppet.disable("change freeze").unwrap();
         let lock = std::fs::read_to_string(folder.path().join("agent_disabled.lock")).unwrap();
         assert_eq!(lock, r#"{"disabled_message":"change freeze"}"#);
-        assert_eq!(puppet.state().unwrap().disabled.as_deref(), Some("change freeze"));
+        assert_eq!(puppet.state(0).unwrap().disabled.as_deref(), Some("change freeze"));
         assert!(matches!(puppet.disable("again"), Err(PuppetError::AlreadyDisabled)));
         puppet.enable().unwrap();
         assert!(matches!(puppet.enable(), Err(PuppetError::AlreadyEnabled)));
@@ -296,10 +309,10 @@ mod tests {
         for (name, applying) in [("puppet agent: applying configuration", true), ("cron", false)] {
             let mut process = run(name);
             std::fs::write(&lock, process.id().to_string()).unwrap();
-            assert_eq!(puppet.state().unwrap().applying, applying, "{name}");
+            assert_eq!(puppet.state(0).unwrap().applying, applying, "{name}");
             drop(process.stdin.take());
             process.wait().unwrap();
-            assert!(!puppet.state().unwrap().applying, "it has ended");
+            assert!(!puppet.state(0).unwrap().applying, "it has ended");
         }
     }
 
@@ -319,7 +332,7 @@ mod tests {
         let summary = folder.path().join("last_run_summary.yaml");
         for broken in ["", "---\ntime:\n  last_run: [", "\0\0\0\0"] {
             std::fs::write(&summary, broken).unwrap();
-            let state = Located::Machine(Paths::around(folder.path())).state().unwrap();
+            let state = Located::Machine(Paths::around(folder.path())).state(0).unwrap();
             assert_eq!((state.last_run, state.disabled), (0, None));
             assert!(state.summary_fault.unwrap().contains("last_run_summary.yaml"), "{broken:?}");
         }

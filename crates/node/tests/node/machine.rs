@@ -1,6 +1,7 @@
 //! Tests of the agents that manage the machine. The test provides the programs that they call.
 
 use crate::harness;
+use crate::harness::caller::Caller;
 use crate::harness::machine::{Machine, REAL};
 use serde_json::{Value, json};
 
@@ -107,6 +108,48 @@ async fn a_node_without_a_run_of_puppet_reports_zeros() {
     assert_eq!((&answer["statuscode"], &data["lastrun"]), (&json!(0), &json!(0)), "{answer}");
     assert_eq!((&data["type_distribution"], &resources["failed"]), (&json!({}), &json!(0)));
     machine.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn puppet_errors_are_returned_only_on_request() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let report = machine.server.file("last_run_report.yaml");
+    let log = "logs:\n\
+        - {level: err, message: broken, source: Puppet, time: '2026-11-24T02:21:39.1+00:00'}\n\
+        - {level: notice, message: +password, source: /File, time: '2026-11-24T02:21:40.1+00:00'}\n";
+    std::fs::write(&report, log).unwrap();
+    let mut ask = async |data| machine.call("puppet", "last_run_summary", data).await;
+
+    assert_eq!(ask(json!({})).await["data"]["logs"], json!([]));
+    let answer = ask(json!({"logs": true})).await;
+    let logs = &answer["data"]["logs"];
+    assert_eq!((&logs[0]["msg"], &logs[1]["time"]), (&json!("broken"), &json!(1_795_486_900)));
+    assert!(!answer.to_string().contains("password"), "{answer}");
+    std::fs::write(&report, "logs: [").unwrap();
+    let answer = ask(json!({"logs": true})).await;
+    assert_eq!((&answer["statuscode"], &answer["data"]["logs"]), (&json!(0), &json!([])));
+    machine.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn puppet_run_is_initiated_after_its_files_were_located() {
+    // This Puppet reports its folders only when the test allows it.
+    let puppet = "[ \"$1\" = config ] || exit 0\n: > \"${0%/*}/asked\"\n\
+        until [ -e \"${0%/*}/allowed\" ]; do /bin/sleep 0.05; done\necho \"statedir = ${0%/*}\"";
+    let config = REAL.replace("agents.puppet_state = \".\"\n", "");
+    let Machine { server, node, mut caller } = Machine::start(&config, &[("puppet", puppet)]).await;
+    let later_ms = Caller::AT_MS + 5000;
+    let let_time_pass = async {
+        harness::wait_for("a question to Puppet", || server.file("programs/asked").exists()).await;
+        node.set_clock(later_ms);
+        std::fs::write(server.file("programs/allowed"), "").unwrap();
+    };
+
+    let inputs = json!({});
+    let (run, ()) = tokio::join!(caller.call("puppet", "runonce", &inputs), let_time_pass);
+
+    assert_eq!(run["data"]["initiated_at"], later_ms / 1000, "{run}");
+    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -94,6 +94,8 @@ pub(crate) struct Paths {
     pub(super) run_lock: PathBuf,
     /// A file that lists the resources that Puppet manages.
     pub(super) resources: PathBuf,
+    /// The report of the last run, which contains its log.
+    pub(super) report: PathBuf,
     /// The files that may contain the id of the daemon's process.
     daemon_ids: Vec<PathBuf>,
     /// The files that may contain the summary of the last run.
@@ -113,6 +115,7 @@ impl Paths {
             disabled_lock: state.join("agent_disabled.lock"),
             run_lock: state.join("agent_catalog_run.lock"),
             resources: state.join("resources.txt"),
+            report: state.join("last_run_report.yaml"),
             daemon_ids: LAYOUTS
                 .iter()
                 .map(|layout| Path::new(layout.run).join("agent.pid"))
@@ -132,6 +135,7 @@ impl Paths {
         paths.disabled_lock = setting("agent_disabled_lockfile").unwrap_or(paths.disabled_lock);
         paths.run_lock = setting("agent_catalog_run_lockfile").unwrap_or(paths.run_lock);
         paths.resources = setting("resourcefile").unwrap_or(paths.resources);
+        paths.report = setting("lastrunreport").unwrap_or(paths.report);
         if let Some(folder) = setting("rundir") {
             paths.daemon_ids = vec![folder.join("agent.pid")];
         }
@@ -200,10 +204,11 @@ impl Locator {
 }
 
 async fn ask(programs: &Programs) -> Result<Paths, ()> {
-    const SETTINGS: [&str; 6] = [
+    const SETTINGS: [&str; 7] = [
         "statedir",
         "rundir",
         "lastrunfile",
+        "lastrunreport",
         "agent_disabled_lockfile",
         "agent_catalog_run_lockfile",
         "resourcefile",
@@ -232,12 +237,14 @@ mod tests {
     fn puppets_own_word_counts() {
         let paths = Paths::parse(
             "statedir = /srv/p/state\nrundir = /run/p\nlastrunfile = /srv/pub/last.yaml\n\
-             agent_disabled_lockfile = /srv/p/off\nagent_catalog_run_lockfile = /srv/p/on\n",
+             agent_disabled_lockfile = /srv/p/off\nagent_catalog_run_lockfile = /srv/p/on\n\
+             lastrunreport = /srv/p/report.yaml\n",
         );
         let paths = paths.unwrap();
         assert_eq!(paths.summary(), Path::new("/srv/pub/last.yaml"));
         assert_eq!(paths.disabled_lock, Path::new("/srv/p/off"));
         assert_eq!(paths.run_lock, Path::new("/srv/p/on"));
+        assert_eq!(paths.report, Path::new("/srv/p/report.yaml"));
         assert_eq!(paths.daemon_ids, [Path::new("/run/p/agent.pid")]);
         assert_eq!(Paths::parse("Error: no such subcommand\n"), None);
     }

@@ -37,14 +37,19 @@ impl Summary {
         let (parts, fault) = read_yaml(&text);
         let has_time = parts.get("time").is_some_and(|time| time.get("last_run").is_some());
         if let Some(detail) = fault.filter(|_| !has_time) {
-            return Err(PuppetError::Summary { file: name(), detail });
+            return Err(PuppetError::Content { file: name(), detail });
         }
+        Ok(Self::of(parts))
+    }
+
+    /// Creates a summary from the parts of the file.
+    pub(super) fn of(parts: Map<String, Value>) -> Self {
         let numbers = |part: &str| -> BTreeMap<String, f64> {
             let members = parts.get(part).and_then(Value::as_object).into_iter().flatten();
             members.filter_map(|(name, value)| Some((name.clone(), number(value)?))).collect()
         };
         let count = |(name, count): (String, f64)| (name, whole(count));
-        Ok(Self {
+        Self {
             version: parts
                 .get("version")
                 .and_then(|v| v.get("config"))
@@ -53,23 +58,6 @@ impl Summary {
             resources: numbers("resources").into_iter().map(count).collect(),
             time: numbers("time"),
             whole: parts,
-        })
-    }
-
-    /// Returns the summary of a simulated run that changed nothing.
-    pub(super) fn simulated(last_run: u64) -> Self {
-        let resources = [("total", 42), ("changed", 0), ("failed", 0), ("out_of_sync", 0)];
-        let time = [("total", 1.5), ("config_retrieval", 0.5), ("last_run", last_run as f64)];
-        let whole = json!({
-            "version": { "config": "simulated" },
-            "resources": Map::from_iter(resources.map(|(name, count)| (name.to_owned(), count.into()))),
-            "time": Map::from_iter(time.map(|(name, seconds)| (name.to_owned(), seconds.into()))),
-        });
-        Self {
-            whole: whole.as_object().cloned().unwrap_or_default(),
-            version: "simulated".into(),
-            resources: resources.map(|(name, count)| (name.to_owned(), count)).into(),
-            time: time.map(|(name, seconds)| (name.to_owned(), seconds)).into(),
         }
     }
 
@@ -147,6 +135,6 @@ mod tests {
         let summary = Summary::read(&file).unwrap();
         assert_eq!((summary.last_run(), summary.seconds("total")), (17, 0.0));
         std::fs::write(&file, "- a list").unwrap();
-        assert!(matches!(Summary::read(&file), Err(PuppetError::Summary { .. })));
+        assert!(matches!(Summary::read(&file), Err(PuppetError::Content { .. })));
     }
 }
