@@ -88,6 +88,8 @@ pub(crate) struct Groups<'a> {
     /// The names of the outputs whose values the rows have.
     pub(crate) columns: Vec<String>,
     pub(crate) values: Vec<(Vec<Cow<'a, str>>, Members<'a>)>,
+    /// The outputs that `--group-by` could name. Empty unless whole replies were compared, and few are equal.
+    pub(crate) choices: Vec<&'a str>,
     pub(crate) others: BTreeMap<Status<'a>, Members<'a>>,
     /// The regions with an unknown number of further nodes.
     pub(crate) blind: BTreeMap<Blind, BTreeSet<&'a str>>,
@@ -185,7 +187,9 @@ impl<'a> Census<'a> {
         for (status, numbers) in unnamed {
             others.entry(status).or_default().unnamed = numbers;
         }
-        let columns::Division { columns, values, row_of_reply } = columns.divide(&replies);
+        let division = columns.divide(&replies);
+        let choices = columns.choices(&replies, division.values.len());
+        let columns::Division { columns, values, row_of_reply } = division;
         let mut values: Vec<_> = values.into_iter().map(|row| (row, Members::default())).collect();
         for (node, row) in nodes.into_iter().zip(row_of_reply) {
             let (_, members) = values.get_mut(row).expect("each reply has a row");
@@ -193,7 +197,7 @@ impl<'a> Census<'a> {
         }
         values
             .sort_by(|(a, of_a), (b, of_b)| of_b.nodes.len().cmp(&of_a.nodes.len()).then(a.cmp(b)));
-        Groups { columns, values, others, blind, repeated }
+        Groups { columns, values, choices, others, blind, repeated }
     }
 }
 

@@ -86,7 +86,8 @@ impl View {
 
     /// Returns the view for the results of a task, which declares no outputs.
     pub(super) fn of_task(options: &Options, format: FormatArgs) -> Result<Self, CommandError> {
-        Self::new(options, format, Columns::Identical, |name| Ok(Output::at(name)))
+        let columns = Columns::Identical { declared: Vec::new() };
+        Self::new(options, format, columns, |name| Ok(Output::at(name)))
     }
 
     fn new(

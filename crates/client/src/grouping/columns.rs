@@ -13,6 +13,9 @@ use crate::outputs::{Output, text};
 
 /// The outputs that are shown unless they are empty, by agent and action. An empty list means that the
 /// replies contain nothing to compare.
+///
+/// Some agents succeed although their work has failed. `exitcode=0` lists an output that shows this, with
+/// its value on a healthy node. It is left out only if all nodes have that value.
 const LISTED: &str = include_str!("columns.json");
 
 /// The maximum number of keys that get a column each. Nodes choose their keys, so there may be any number.
@@ -21,15 +24,26 @@ const KEYS_MAX: usize = 16;
 /// The length up to which a value is shown although all nodes have it, beside others that differ.
 const COMMON_VALUE_BYTES_MAX: usize = 20;
 
+/// The number of different replies from which a table is hard to read, however many nodes share them.
+const MANY_ROWS: usize = 10;
+
 /// The rule that decides which replies share a row.
 #[derive(Clone, Debug)]
 pub(crate) enum Columns {
     /// Exactly these outputs.
     Chosen(Vec<Output>),
     /// The listed outputs that are not empty, and the counted ones that tell further replies apart.
-    Described { listed: Vec<Output>, counted: Vec<Output> },
-    /// Only identical replies share a row.
-    Identical,
+    Described { listed: Vec<Listed>, counted: Vec<Output> },
+    /// Only identical replies share a row. A DDL may declare the names of their outputs.
+    Identical { declared: Vec<String> },
+}
+
+/// An output in `columns.json`.
+#[derive(Clone, Debug)]
+pub(crate) struct Listed {
+    output: Output,
+    /// The value that is not worth a column, if all nodes have it. It may be empty.
+    usual: String,
 }
 
 /// The rows into which replies are divided.
@@ -59,10 +73,29 @@ impl Columns {
         let counted: Vec<_> =
             summaries.filter_map(|summary| summary.args.first()?.as_str()).map(output).collect();
         if listed.is_none() && counted.is_empty() {
-            return Self::Identical;
+            return Self::Identical { declared: action.output.keys().cloned().collect() };
         }
-        let listed = listed.iter().flatten().map(|name| output(name)).collect();
+        let entry = |entry: &String| {
+            let (name, usual) = entry.split_once('=').unwrap_or((entry, ""));
+            Listed { output: output(name), usual: usual.to_owned() }
+        };
+        let listed = listed.iter().flatten().map(entry).collect();
         Self::Described { listed, counted }
+    }
+
+    /// Returns the outputs to suggest for `--group-by`, if comparing whole replies has left this many rows.
+    /// Only the user knows which outputs are times.
+    pub(super) fn choices<'a>(&'a self, replies: &[&'a Data], rows: usize) -> Vec<&'a str> {
+        let Self::Identical { declared } = self else { return Vec::new() };
+        let differ_mostly = rows > 1 && rows * 4 > replies.len() * 3;
+        let Some(first) = replies.first().filter(|_| differ_mostly || rows >= MANY_ROWS) else {
+            return Vec::new();
+        };
+        let mut names: Vec<_> = declared.iter().map(String::as_str).collect();
+        if names.is_empty() {
+            names.extend(first.keys().map(String::as_str).filter(|name| !name.is_empty()));
+        }
+        if names.len() > 1 { names } else { Vec::new() }
     }
 
     pub(super) fn divide<'a>(&'a self, replies: &[&'a Data]) -> Division<'a> {
@@ -79,9 +112,11 @@ impl Columns {
                 }
             }
             Self::Described { listed, counted } => {
-                for output in listed.iter().filter(has_value) {
-                    rows.split(values(output));
-                    kept.push(output);
+                for Listed { output, usual } in listed {
+                    if values(output).any(|value| !value.is_empty() && value != *usual) {
+                        rows.split(values(output));
+                        kept.push(output);
+                    }
                 }
                 for output in counted.iter().filter(has_value) {
                     if rows.split(values(output)) || kept.is_empty() {
@@ -89,10 +124,10 @@ impl Columns {
                     }
                 }
                 if kept.is_empty() {
-                    kept.extend(listed.iter().chain(counted).next());
+                    kept.extend(listed.iter().map(|it| &it.output).chain(counted).next());
                 }
             }
-            Self::Identical => {
+            Self::Identical { .. } => {
                 rows.split(replies.iter());
                 return by_keys(rows, replies);
             }
@@ -170,7 +205,8 @@ mod tests {
             let (agent, action) = name.split_once(' ').unwrap();
             let ddl = crate::ddl::find(agent, &[]).unwrap();
             let declared = &ddl.action(action).unwrap().output;
-            assert!(outputs.iter().all(|output| declared.contains_key(output)), "{name}");
+            let mut outputs = outputs.iter().map(|output| output.split('=').next().unwrap());
+            assert!(outputs.all(|output| declared.contains_key(output)), "{name}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Shortens lists of names with ranges, such as `db[01-08,10].eu`.
 //!
-//! Each number in a range has at least as many digits as the first. A name that is not a plain host name
+//! As in ClusterShell, a range that begins with a leading zero has numbers of one length. A name that is not a plain host name
 //! is quoted and never part of a range, so that it cannot pass for other names.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -187,7 +187,9 @@ fn spans(mut numbers: Vec<&str>) -> Vec<Span<'_>> {
 
 impl Span<'_> {
     fn is_continued_by(&self, digits: &str) -> bool {
-        let is_padded_alike = digits.len() == self.first.len() || !digits.starts_with('0');
+        let is_padded = |digits: &str| digits.len() > 1 && digits.starts_with('0');
+        let is_padded_alike =
+            digits.len() == self.first.len() || !(is_padded(self.first) || is_padded(digits));
         let next = self.last.parse::<u64>().map(|last| last + 1);
         is_padded_alike && next == digits.parse()
     }
@@ -208,6 +210,8 @@ mod tests {
             ("db02.eu db01.eu db04.eu db01.us app", "app db[01-02,04].eu db01.us"),
             ("n8 n9 n10 n11", "n[8-11]"),
             ("n099 n100 n9 n09", "n[9,09,099-100]"),
+            ("n09 n98 n99 n100", "n[09,98-100]"),
+            ("n09 n10 n99 n100", "n[09-10,99-100]"),
             ("n9 n010", "n[9,010]"),
             ("web1.dc7 web2.dc7 web3.dc7", "web[1-3].dc7"),
             ("pos1.shop7 pos1.shop8", "pos1.shop[7-8]"),
@@ -216,6 +220,12 @@ mod tests {
         ] {
             assert_eq!(folded(names, 80), expected);
         }
+    }
+
+    #[test]
+    fn a_padded_range_ends_where_its_numbers_get_longer() {
+        let names: Vec<_> = (1..=120).map(|number| format!("web{number:02}")).collect();
+        assert_eq!(folded(&names.join(" "), 80), "web[01-99,100-120]");
     }
 
     #[test]

@@ -1,31 +1,42 @@
 //! Formats grouped replies as a table, with the number of nodes in each region.
 
+mod excerpt;
 mod layout;
 mod lines;
 mod row;
-
-use std::collections::HashSet;
-
-use antiphon_output::human;
+mod sum_label;
+mod summary;
 
 use self::layout::Layout;
+use self::lines::{INDENT, Text};
 use self::row::{Detail, Label, Row};
+use self::summary::{Planned, SummedUp, sum_up};
 use super::Style;
 use crate::grouping::{Blind, Groups, Members, Status};
-use crate::text::some_nodes;
+use crate::text::{cut, some_nodes};
 
-/// The width of the table, unless the terminal is narrower.
+/// The width of the table in a pipe.
 const WIDTH: usize = 80;
 /// The width below which the table does not shrink.
 const WIDTH_MIN: usize = 50;
 /// The number of nodes that the note about repeated replies names.
 const REPEATED_NAMED: usize = 3;
+/// The number of outputs that the note about `--group-by` names, and the length to which it cuts them.
+const CHOICES_NAMED: usize = 16;
+const CHOICE_CHARACTERS_MAX: usize = 30;
+const FEW_ARE_EQUAL: &str =
+    "Few replies are equal. To compare only some outputs, use --group-by with any of:";
+/// The last note of a table that leaves something out. It does not advise to repeat the command, which
+/// may have changed the nodes.
+const SHORTENED: &str =
+    "Shortened to fit the screen; with --group | less, the table shows everything";
 
 /// The amounts of detail for a terminal, from the most to the least.
-const DETAILS: [Detail; 4] = [
+const DETAILS: [Detail; 5] = [
     Detail { name_lines: 6, value_lines: 20 },
     Detail { name_lines: 3, value_lines: 8 },
     Detail { name_lines: 2, value_lines: 4 },
+    Detail { name_lines: 1, value_lines: 2 },
     Detail::LEAST,
 ];
 
@@ -57,25 +68,77 @@ struct Rows<'g> {
     gaps: Vec<Row<'g>>,
 }
 
-/// Formats the table. At a terminal, it first shortens names and values, and then sums up the last rows.
+/// Formats the table.
 pub(crate) fn groups_text(groups: &Groups<'_>, form: Form) -> String {
-    let width = form.space.map_or(WIDTH, |space| space.columns.clamp(WIDTH_MIN, WIDTH));
+    let width = form.space.map_or(WIDTH, |space| space.columns.max(WIDTH_MIN));
     let rows = Rows::of(groups, form);
     let mut layout = Layout::new(groups, &rows, width, form);
-    let height = |space: Space, layout: &Layout<'_>| {
-        space.lines.saturating_sub(1 + notes(groups, layout).len())
-    };
-    let fitted = form.space.map(|space| {
-        rows.fitted(&layout, height(space, &layout)).unwrap_or_else(|| {
-            layout.widen_labels();
-            rows.summed_up(&layout, height(space, &layout))
-        })
-    });
-    let whole = rows.all().filter(|_| form.space.is_none());
-    let whole = whole.flat_map(|row| row.lines(&layout, Detail::ALL));
-    let body = fitted.into_iter().flatten().chain(whole);
-    let lines = [layout.header()].into_iter().chain(body).chain(notes(groups, &layout));
+    let shortened = form.space.map(|space| shorten(groups, &rows, &mut layout, space.lines));
+    let Text { lines: shortened, is_cut } = shortened.unwrap_or_default();
+    let whole = rows.all().filter(|_| form.space.is_none()).flat_map(|row| row.lines(&layout));
+    let mut notes = notes(groups, &layout);
+    notes.extend(is_cut.then(|| note_on_cut(width)).into_iter().flatten());
+    let lines = [layout.header()].into_iter().chain(shortened).chain(whole).chain(notes);
     lines.map(|line| line + "\n").collect()
+}
+
+/// Returns the lines of the rows for a table of `lines_max` lines. First shortens names and values, and
+/// then sums up rows.
+fn shorten(
+    groups: &Groups<'_>,
+    rows: &Rows<'_>,
+    layout: &mut Layout<'_>,
+    lines_max: usize,
+) -> Text {
+    let height = |layout: &Layout<'_>| lines_max.saturating_sub(1 + notes(groups, layout).len());
+    let (first_height, note) = (height(layout), note_on_cut(layout.width).len());
+    let fits = |text: &Text, height| text.lines.len() + usize::from(text.is_cut) * note <= height;
+    if rows.all().nth(first_height).is_none() {
+        let all: Vec<_> = rows.all().collect();
+        if let Some(text) = drafts(&all, layout, &DETAILS).find(|text| fits(text, first_height)) {
+            return text;
+        }
+    }
+    let mut summed_up = sum_up(rows, layout, first_height.saturating_sub(note));
+    // Wider labels may have moved the common domain from its heading into a note.
+    let height = height(layout);
+    if height < first_height {
+        summed_up = sum_up(rows, layout, height.saturating_sub(note));
+    }
+    let SummedUp { rows: planned, totals } = summed_up;
+    let rows: Vec<_> = planned.iter().map(Planned::row).collect();
+    let height = height.saturating_sub(usize::from(totals.is_some()));
+    let fitting = drafts(&rows, layout, &DETAILS).find(|text| fits(text, height));
+    let bare = || drafts(&rows, layout, &[Detail::BARE]).next();
+    let mut lines = fitting.or_else(bare).unwrap_or_default().lines;
+    lines.extend(totals);
+    Text { lines, is_cut: true }
+}
+
+/// Returns the lines of the rows with each amount of detail.
+fn drafts<'a>(
+    rows: &'a [&Row<'_>],
+    layout: &'a Layout<'_>,
+    details: &'a [Detail],
+) -> impl Iterator<Item = Text> {
+    let long_values = rows.iter().map(|row| row.start(layout, Detail::BARE).long_values);
+    let excerpts = excerpt::compare(long_values.collect(), layout.width);
+    details.iter().map(move |detail| {
+        let mut text = Text::default();
+        for (row, excerpts) in rows.iter().zip(&excerpts) {
+            text.append(row.start(layout, *detail).text);
+            for excerpt in excerpts {
+                text.append(excerpt.text(layout.width, detail.value_lines));
+            }
+        }
+        text
+    })
+}
+
+fn note_on_cut(width: usize) -> Vec<String> {
+    let mut note = Vec::new();
+    lines::wrap(SHORTENED, width, &mut note);
+    note
 }
 
 /// Returns the lines that follow the rows.
@@ -99,6 +162,15 @@ fn notes(groups: &Groups<'_>, layout: &Layout<'_>) -> Vec<String> {
             );
         }
     }
+    if !groups.choices.is_empty() {
+        let names = groups.choices.iter().map(|name| cut(name, CHOICE_CHARACTERS_MAX));
+        let names: Vec<_> = names.collect();
+        let names = some_nodes(names.iter().map(String::as_str), CHOICES_NAMED);
+        lines::wrap(FEW_ARE_EQUAL, layout.width, &mut notes);
+        let mut list = Vec::new();
+        lines::wrap(&names, layout.width - INDENT.len(), &mut list);
+        notes.extend(list.iter().map(|line| format!("{INDENT}{line}")));
+    }
     if !groups.repeated.is_empty() {
         let nodes = some_nodes(groups.repeated.iter().copied(), REPEATED_NAMED);
         let note = format!("Replied more than once, and counted once: {nodes}");
@@ -120,8 +192,7 @@ impl<'g> Rows<'g> {
         let mut unnamed_failures = Members::default();
         for (status, members) in &groups.others {
             let counted = |text: &'static str| Row::new(Label::Count(text), members);
-            let gap =
-                |text: &'static str, message| Row::new(Label::Gap(text.into(), message), members);
+            let gap = |text: &'static str, message| Row::new(Label::Gap(text, message), members);
             match *status {
                 Status::NotSelected => rows.counted.push(counted("not selected")),
                 Status::NotComparable => rows.counted.push(counted("not a number")),
@@ -169,77 +240,6 @@ impl<'g> Rows<'g> {
 
     fn all(&self) -> impl Iterator<Item = &Row<'g>> {
         [&self.values, &self.counted, &self.failures, &self.gaps].into_iter().flatten()
-    }
-
-    /// Returns the lines of all rows, with as much detail as `height` lines allow, if they fit at all.
-    fn fitted(&self, layout: &Layout<'_>, height: usize) -> Option<Vec<String>> {
-        DETAILS.into_iter().find_map(|detail| {
-            let lines = self.all().flat_map(|row| row.lines(layout, detail));
-            Some(lines.take(height + 1).collect::<Vec<_>>()).filter(|lines| lines.len() <= height)
-        })
-    }
-
-    /// Returns the lines of the first values and failures, each followed by one row for the rest.
-    fn summed_up(&self, layout: &Layout<'_>, height: usize) -> Vec<String> {
-        let least = |rows: &[Row<'_>]| -> Vec<String> {
-            rows.iter().flat_map(|row| row.lines(layout, Detail::LEAST)).collect()
-        };
-        let (counted, gaps) = (least(&self.counted), least(&self.gaps));
-        let height = height.saturating_sub(counted.len() + gaps.len());
-        // Each value of the first column comes first once, so that many outputs of a command do not push
-        // out the node with another exit code.
-        let mut seen = HashSet::new();
-        let (firsts, further): (Vec<_>, Vec<_>) =
-            self.values.iter().partition(|row| seen.insert(row.first_value()));
-        let values = [firsts, further].concat();
-        let values = |height| first_rows(&values, Rest::Values, layout, height);
-        // Failures may take half of the space, and more if the values leave it.
-        let for_failures = height.saturating_sub(values(height / 2).len());
-        let failures =
-            first_rows(&Vec::from_iter(&self.failures), Rest::Failures, layout, for_failures);
-        [values(height.saturating_sub(failures.len())), counted, failures, gaps].concat()
-    }
-}
-
-/// The kind of rows that one row sums up.
-#[derive(Clone, Copy)]
-enum Rest {
-    Values,
-    Failures,
-}
-
-/// Returns the lines of as many rows as fit, and of one row with all further nodes.
-fn first_rows(rows: &[&Row<'_>], rest: Rest, layout: &Layout<'_>, height: usize) -> Vec<String> {
-    let mut shown: Vec<Vec<String>> = Vec::new();
-    let used = |shown: &[Vec<String>]| shown.iter().map(Vec::len).sum::<usize>();
-    for row in rows {
-        if used(&shown) > height {
-            break;
-        }
-        shown.push(row.lines(layout, Detail::LEAST));
-    }
-    if used(&shown) <= height || rows.len() == 1 {
-        return shown.concat();
-    }
-    // A table without any value would be useless, even on a tiny screen.
-    let shown_min = match rest {
-        Rest::Values => 1,
-        Rest::Failures => 0,
-    };
-    loop {
-        shown.truncate(shown.len().saturating_sub(1).max(shown_min));
-        let hidden = rows.get(shown.len()..).unwrap_or_default();
-        let mut members = Members::default();
-        hidden.iter().for_each(|row| members.extend(&row.members));
-        let count = |noun| human::count(hidden.len() as u64, noun);
-        let label = match rest {
-            Rest::Values => format!("({})", count("other value")),
-            Rest::Failures => format!("failed ({})", count("reason")),
-        };
-        let last = Row::owning(Label::Gap(label.into(), ""), members).lines(layout, Detail::LEAST);
-        if used(&shown) + last.len() <= height || shown.len() == shown_min {
-            return [shown.concat(), last].concat();
-        }
     }
 }
 

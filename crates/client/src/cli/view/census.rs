@@ -8,7 +8,7 @@ use crate::cli::discovery::Found;
 use crate::client::Client;
 use crate::grouping::{Blind, Census, Node, Status};
 use crate::job::{Gap, Reason, Scope, State};
-use crate::missed::UNKNOWN_REGION;
+use crate::missed::{MissedInRegion, UNKNOWN_REGION};
 use crate::regions::Place;
 use crate::render::TaskReply;
 use crate::results::RpcReply;
@@ -127,6 +127,8 @@ impl Fleet<'_> {
             census.add_blind(None, Blind::Uncertain);
         }
         let status = if reach.has_conditions { Status::MaybeMissed } else { Status::Missed };
+        // Without their names, not even a filter on names can be checked.
+        let unnamed = if reach.shortfall.is_for_all { status } else { Status::MaybeMissed };
         for (region, nodes) in &reach.shortfall.missed.nodes {
             let known = Some(region.as_str()).filter(|region| *region != UNKNOWN_REGION);
             for name in nodes.names() {
@@ -137,7 +139,7 @@ impl Fleet<'_> {
                     if is_meant { Status::Missed } else { status },
                 );
             }
-            census.add_unnamed(region, nodes.unnamed(), status);
+            census.add_unnamed(region, nodes.unnamed(), unnamed);
             if nodes.uncertain {
                 census.add_blind(known, Blind::Uncertain);
             }
@@ -186,8 +188,12 @@ impl Fleet<'_> {
             );
         }
         let Scope::Regions(open) = &progress.scope else { return };
+        let missed = &self.found.reach.shortfall.missed.nodes;
         for (region, gap) in open {
+            let counted = missed.get(region).map_or(0, MissedInRegion::unnamed);
             match gap {
+                // The row of the missed nodes has these already.
+                Gap::Unnamed(nodes) if (1..=counted).contains(nodes) => {}
                 Gap::Unreached | Gap::Unexpected => {
                     census.add_blind(Some(region), Blind::Unreached)
                 }

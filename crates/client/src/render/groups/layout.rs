@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::lines::{self, pad, pad_left, width_of};
-use super::{Form, Rows};
+use super::{Form, Rows, WIDTH};
 use crate::grouping::{Blind, Groups, common_domain};
 use crate::render::Style;
 
@@ -19,12 +19,12 @@ const WHICH: &str = "WHICH";
 /// The heading of the first column if no value has one.
 const RESULT: &str = "RESULT";
 
-/// The least width of the column with the names.
+/// The width that values leave for the names. Only the columns of regions may take it.
 const NAMES_WIDTH_MIN: usize = 18;
 /// The width of the longest label of a row without values.
 const LABEL_WIDTH: usize = 22;
-/// The width up to which the message of a failure widens the first column.
-const MESSAGE_WIDTH_MAX: usize = 32;
+/// The width that the message of a failure leaves for the other columns, if it widens the first one.
+const BESIDE_MESSAGE_WIDTH: usize = 48;
 /// The width to which the names of outputs are cut. Nodes may choose them.
 const HEADING_CHARACTERS_MAX: usize = 30;
 
@@ -53,6 +53,8 @@ pub(super) struct Layout<'g> {
     pub(super) columns: Vec<Column>,
     /// The width of all cells with values together, which the label of another row spans.
     pub(super) label_width: usize,
+    /// The width up to which labels may grow.
+    label_width_max: usize,
     pub(super) count_width: usize,
     pub(super) regions: Regions<'g>,
     /// The regions in which no number is known to be 0.
@@ -61,6 +63,8 @@ pub(super) struct Layout<'g> {
     pub(super) names_start: usize,
     /// The end of all names, which is printed only once.
     pub(super) domain: &'g str,
+    /// The width of the longest name without that domain, followed by the number of further ones.
+    name_width: usize,
     pub(super) style: Style,
 }
 
@@ -73,32 +77,40 @@ impl<'g> Layout<'g> {
         for region in groups.blind.values().flatten() {
             totals.entry(Some(*region)).or_default();
         }
-        let free = width.saturating_sub(NAMES_WIDTH_MIN + count_width + 2 * GAP.len());
+        let free = width.saturating_sub(count_width + GAP.len());
+        // Names are as easy to read below their row, but the numbers of regions are not.
         let regions = Regions::new(&totals, free.saturating_sub(LABEL_WIDTH), form);
-        let room = free - regions.width();
+        let room = (free - regions.width()).saturating_sub(NAMES_WIDTH_MIN + GAP.len());
+        let room = room.max(LABEL_WIDTH);
         let columns = columns(groups, room);
         let cells = width_together(columns.iter().filter_map(|column| column.width));
-        let labels = rows.all().filter_map(|row| row.label_width(room.min(MESSAGE_WIDTH_MAX)));
+        let message_width = room.min(width.max(WIDTH) - BESIDE_MESSAGE_WIDTH);
+        let labels = rows.all().filter_map(|row| row.label_width(message_width));
         let label_width = labels.chain([cells, RESULT.len()]).max().unwrap_or(0);
         let is_unreached = |reason: &Blind| matches!(reason, Blind::Away | Blind::Unreached);
         let unreached = groups.blind.iter().filter(|(reason, _)| is_unreached(reason));
         let names = groups.members().flat_map(|members| &members.nodes).map(|node| node.name);
+        let longest = names.clone().map(str::len).max().unwrap_or(0);
+        let domain = if names.clone().nth(1).is_some() { common_domain(names) } else { "" };
         Self {
             width,
             columns,
             label_width,
+            label_width_max: room,
             count_width,
             names_start: label_width + count_width + regions.width() + 2 * GAP.len(),
             regions,
             unreached: unreached.flat_map(|(_, regions)| regions).copied().collect(),
-            domain: if names.clone().nth(1).is_some() { common_domain(names) } else { "" },
+            domain,
+            name_width: longest - domain.len() + " ".len() + lines::more(all).len(),
             style: form.style,
         }
     }
 
-    /// Makes room for the labels of rows that sum up others, such as `(1234 other values)`.
-    pub(super) fn widen_labels(&mut self) {
-        let more = LABEL_WIDTH.saturating_sub(self.label_width);
+    /// Makes room for the labels of rows that sum up others: for `(1234 other values)`, and as far as
+    /// possible for one of the `wanted` width.
+    pub(super) fn widen_labels(&mut self, wanted: usize) {
+        let more = wanted.clamp(LABEL_WIDTH, self.label_width_max).saturating_sub(self.label_width);
         self.label_width += more;
         self.names_start += more;
     }
@@ -106,6 +118,18 @@ impl<'g> Layout<'g> {
     /// Returns the width of the column with the names.
     pub(super) fn names_width(&self) -> usize {
         self.width.saturating_sub(self.names_start)
+    }
+
+    /// Returns true if the column with the names may be too narrow for the first name of a row.
+    pub(super) fn has_narrow_names(&self) -> bool {
+        self.names_width() < self.name_width
+    }
+
+    /// Returns the text for a value in a column, unless it is printed below its row.
+    pub(super) fn cell(&self, index: usize, value: &str) -> Option<String> {
+        let width = self.columns.get(index)?.width.unwrap_or(0);
+        let cell = lines::value_cell(value, width)?;
+        Some(if cell.is_empty() { "-".to_owned() } else { cell })
     }
 
     pub(super) fn header(&self) -> String {
@@ -120,7 +144,8 @@ impl<'g> Layout<'g> {
                 |(region, width): &(Option<&str>, usize)| pad_left(&region_name(*region), *width);
             cells.extend(regions.iter().map(name));
         }
-        cells.push(self.names_heading().unwrap_or_else(|| WHICH.to_owned()));
+        let short = || (WHICH.len() <= self.names_width()).then(|| WHICH.to_owned());
+        cells.extend(self.names_heading().or_else(short));
         self.style.bright(&cells.join(GAP))
     }
 

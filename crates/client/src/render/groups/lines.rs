@@ -6,6 +6,8 @@ use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 use crate::grouping::Word;
 use crate::text::clean_line;
 
+/// The start of the lines below a row's cells.
+pub(super) const INDENT: &str = "    ";
 /// The distance between tab stops.
 const TAB_WIDTH: usize = 8;
 
@@ -29,6 +31,21 @@ const LABEL_STARTS: [&str; 17] = [
     "still running",
     "unexpected",
 ];
+
+/// The lines of a part of the table.
+#[derive(Debug, Default)]
+pub(super) struct Text {
+    pub(super) lines: Vec<String>,
+    /// True if names or parts of values are left out.
+    pub(super) is_cut: bool,
+}
+
+impl Text {
+    pub(super) fn append(&mut self, other: Self) {
+        self.lines.extend(other.lines);
+        self.is_cut |= other.is_cut;
+    }
+}
 
 /// Returns the number of columns that a text takes at a terminal.
 pub(super) fn width_of(text: &str) -> usize {

@@ -4,16 +4,12 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_output::human;
-
+use super::excerpt::LongValue;
 use super::layout::{BELOW, GAP, Layout, Regions, region_name};
-use super::lines::{self, Filled, fill, pad, pad_left, width_of};
+use super::lines::{self, Filled, INDENT, Text, fill, pad, pad_left, width_of};
+use super::sum_label::{Kind, Summary};
 use crate::grouping::{Members, Ranges, Word};
 
-/// The start of the lines below a row's cells.
-const INDENT: &str = "    ";
-/// The start of the further lines of a value. It keeps a node's text from passing for a row.
-const QUOTE: &str = "    | ";
 /// The number of lines up to which names stay in their column. More get the whole width.
 const NAME_CELL_LINES_MAX: usize = 3;
 /// The label of successful replies that have no value to show.
@@ -29,6 +25,8 @@ pub(super) struct Detail {
 impl Detail {
     pub(super) const ALL: Self = Self { name_lines: usize::MAX, value_lines: usize::MAX };
     pub(super) const LEAST: Self = Self { name_lines: 1, value_lines: 1 };
+    /// No lines for names and regions below the row.
+    pub(super) const BARE: Self = Self { name_lines: 0, value_lines: 1 };
 }
 
 /// The beginning of a row.
@@ -38,9 +36,17 @@ pub(super) enum Label<'g> {
     /// Nodes that are only counted.
     Count(&'static str),
     /// Nodes without values, with a message that may be empty.
-    Gap(Cow<'static, str>, &'g str),
+    Gap(&'static str, &'g str),
     /// Regions whose nodes cannot be counted.
     Blind(&'static str, &'g BTreeSet<&'g str>),
+    /// The nodes of other rows.
+    Sum(Summary<'g>),
+}
+
+/// A row without the values that are printed below it.
+pub(super) struct Start<'a> {
+    pub(super) text: Text,
+    pub(super) long_values: Vec<LongValue<'a>>,
 }
 
 pub(super) struct Row<'g> {
@@ -57,6 +63,7 @@ pub(super) struct Row<'g> {
 struct Names {
     in_column: Vec<String>,
     below: Vec<String>,
+    is_cut: bool,
 }
 
 impl<'g> Row<'g> {
@@ -72,7 +79,7 @@ impl<'g> Row<'g> {
     /// into `room`.
     pub(super) fn label_width(&self, room: usize) -> Option<usize> {
         match &self.label {
-            Label::Values(_) => None,
+            Label::Values(_) | Label::Sum(_) => None,
             Label::Count(text) | Label::Blind(text, _) => Some(text.len()),
             Label::Gap(text, message) => {
                 Some(with_message(text, message, room).map_or(text.len(), |text| width_of(&text)))
@@ -80,15 +87,24 @@ impl<'g> Row<'g> {
         }
     }
 
-    /// Returns the value in the first column, if the row has values.
-    pub(super) fn first_value(&self) -> Option<&str> {
-        let Label::Values(values) = self.label else { return None };
-        values.first().map(|value| &**value)
+    pub(super) fn kind(&self) -> Kind<'g> {
+        match &self.label {
+            Label::Values(values) => Kind::Value(values.first().map_or("", |value| value)),
+            Label::Gap(text, _) | Label::Count(text) | Label::Blind(text, _) => Kind::Failure(text),
+            Label::Sum(summary) => summary.kind,
+        }
     }
 
-    pub(super) fn lines(&self, layout: &Layout<'_>, detail: Detail) -> Vec<String> {
-        let mut long_values = Vec::new();
-        let label = self.label(layout, &mut long_values);
+    /// Returns all lines of the row, without leaving anything out.
+    pub(super) fn lines(&self, layout: &Layout<'_>) -> Vec<String> {
+        let Start { mut text, long_values } = self.start(layout, Detail::ALL);
+        text.lines.extend(long_values.into_iter().flat_map(|value| value.lines(layout.width)));
+        text.lines
+    }
+
+    pub(super) fn start<'a>(&'a self, layout: &'a Layout<'_>, detail: Detail) -> Start<'a> {
+        let mut below = Start { text: Text::default(), long_values: Vec::new() };
+        let label = self.label(layout, &mut below);
         let mut by_region = BTreeMap::new();
         self.members.count_by_region(&mut by_region);
         let names = self.names(layout, detail);
@@ -99,42 +115,36 @@ impl<'g> Row<'g> {
         let mut lines = vec![cells.join(GAP)];
         lines.extend(in_column.map(|line| " ".repeat(layout.names_start) + &line));
         lines.extend(names.below.into_iter().map(|line| format!("{INDENT}{line}")));
+        let mut text = Text { lines, is_cut: names.is_cut };
         if matches!(layout.regions, Regions::Lists) {
-            lines.extend(region_list(&by_region, layout, detail));
+            text.append(region_list(&by_region, layout, detail));
         }
-        for (name, value) in long_values {
-            lines.extend(long_value(name, value, layout.width, detail));
-        }
-        lines
+        text.append(below.text);
+        Start { text, ..below }
     }
 
-    /// Returns the cells before the numbers. Adds the values that do not fit to `long_values`, with their names.
-    fn label<'l>(
-        &self,
-        layout: &'l Layout<'_>,
-        long_values: &mut Vec<(&'l str, &'g str)>,
-    ) -> String {
+    /// Returns the cells before the numbers. Adds what does not fit to `below`.
+    fn label<'a>(&'a self, layout: &'a Layout<'_>, below: &mut Start<'a>) -> String {
         let width = layout.label_width;
         match &self.label {
             Label::Values(values) => {
                 let mut cells = Vec::new();
-                for (column, value) in layout.columns.iter().zip(*values) {
-                    let cell = lines::value_cell(value, column.width.unwrap_or(0));
+                for (index, (column, text)) in layout.columns.iter().zip(*values).enumerate() {
+                    let cell = layout.cell(index, text);
                     if cell.is_none() {
-                        long_values.push((&column.name, value));
+                        below.long_values.push(LongValue { name: &column.name, text });
                     }
-                    let text = cell
-                        .as_deref()
-                        .map_or(BELOW, |text| if text.is_empty() { "-" } else { text });
-                    cells.extend(column.width.map(|width| pad(text, width)));
+                    cells.extend(column.width.map(|it| pad(cell.as_deref().unwrap_or(BELOW), it)));
                 }
                 pad(&if cells.is_empty() { OK.to_owned() } else { cells.join(GAP) }, width)
             }
+            Label::Sum(summary) => summary.fitted_label(layout, below),
             Label::Count(text) => pad(text, width),
             Label::Gap(text, message) => {
                 let text = with_message(text, message, width).unwrap_or_else(|| {
-                    long_values.extend((!message.is_empty()).then_some(("message", *message)));
-                    text.clone().into_owned()
+                    let value = LongValue { name: "message", text: message };
+                    below.long_values.extend((!message.is_empty()).then_some(value));
+                    (*text).to_owned()
                 });
                 layout.style.yellow(&pad(&text, width))
             }
@@ -169,10 +179,10 @@ impl<'g> Row<'g> {
         let (total, names): (u64, Vec<&str>) = match &self.label {
             Label::Count(_) => return Names::default(),
             Label::Blind(_, regions) => (regions.len() as u64, regions.iter().copied().collect()),
-            Label::Values(_) | Label::Gap(..) if self.ranges.get().is_some() => {
+            Label::Values(_) | Label::Gap(..) | Label::Sum(_) if self.ranges.get().is_some() => {
                 (self.members.count(), Vec::new())
             }
-            Label::Values(_) | Label::Gap(..) => {
+            Label::Values(_) | Label::Gap(..) | Label::Sum(_) => {
                 let short = |name: &'g str| name.strip_suffix(layout.domain).unwrap_or(name);
                 (
                     self.members.count(),
@@ -191,17 +201,27 @@ impl<'g> Row<'g> {
             fill(ranges.words(room), total, width, lines_max)
         };
         let width = layout.names_width();
-        let in_column = within(width, detail.name_lines.min(NAME_CELL_LINES_MAX));
-        let is_whole = in_column.omitted == total - self.named(total);
+        let in_column = within(width, detail.name_lines.clamp(1, NAME_CELL_LINES_MAX));
+        let unnamed = total - self.named(total);
+        let is_whole = in_column.omitted == unnamed;
+        let fits = in_column.fits(width);
         let stand_in = self.stand_in.filter(|_| detail != Detail::ALL);
-        if let Some(text) = stand_in.filter(|_| !is_whole || in_column.lines.len() > 1) {
-            return Names { in_column: vec![text.to_owned()], below: Vec::new() };
+        let stand_in = stand_in.filter(|_| !is_whole || !fits || in_column.lines.len() > 1);
+        if let Some(text) = stand_in.filter(|text| text.len() <= width) {
+            return Names { in_column: vec![text.to_owned()], ..Names::default() };
         }
-        if in_column.fits(width) && (is_whole || detail.name_lines == 1) {
-            return Names { in_column: in_column.lines, below: Vec::new() };
+        if fits && (is_whole || detail.name_lines <= 1) {
+            return Names { in_column: in_column.lines, below: Vec::new(), is_cut: !is_whole };
+        }
+        if detail.name_lines == 0 {
+            return Names { is_cut: true, ..Names::default() };
         }
         let below = within(layout.width - INDENT.len(), (detail.name_lines - 1).max(1));
-        Names { in_column: Vec::new(), below: below.lines }
+        let is_cut = below.omitted > unnamed;
+        match stand_in.filter(|_| is_cut || below.lines.len() > 1) {
+            Some(text) => Names { below: vec![text.to_owned()], ..Names::default() },
+            None => Names { in_column: Vec::new(), below: below.lines, is_cut },
+        }
     }
 
     /// Returns how many of the row's `total` nodes or regions have a name.
@@ -221,8 +241,11 @@ fn region_list(
     by_region: &BTreeMap<Option<&str>, u64>,
     layout: &Layout<'_>,
     detail: Detail,
-) -> Vec<String> {
+) -> Text {
     const LEAD: &str = "regions: ";
+    if detail.name_lines == 0 {
+        return Text { lines: Vec::new(), is_cut: !by_region.is_empty() };
+    }
     let mut regions: Vec<_> = by_region.iter().collect();
     regions.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
     let words = regions.iter().map(|(region, count)| Word {
@@ -234,23 +257,6 @@ fn region_list(
     let line = |(index, line): (usize, String)| {
         format!("{INDENT}{}{line}", pad(if index == 0 { LEAD } else { "" }, LEAD.len()))
     };
-    filled.lines.into_iter().enumerate().map(line).collect()
-}
-
-/// Returns the lines of a value that is printed below its row.
-fn long_value(name: &str, value: &str, width: usize, detail: Detail) -> Vec<String> {
-    let lead = format!("{INDENT}{name}: ");
-    if let Some(text) = lines::cell(value, width.saturating_sub(width_of(&lead))) {
-        return vec![lead + &text];
-    }
-    let mut wrapped = Vec::new();
-    value.trim_end().lines().for_each(|line| lines::wrap(line, width - QUOTE.len(), &mut wrapped));
-    let omitted = wrapped.len().saturating_sub(detail.value_lines) as u64;
-    wrapped.truncate(detail.value_lines);
-    let mut lines = vec![match omitted {
-        0 => lead.trim_end().to_owned(),
-        _ => format!("{lead}({} not shown)", human::count(omitted, "more line")),
-    }];
-    lines.extend(wrapped.iter().map(|line| format!("{QUOTE}{line}").trim_end().to_owned()));
-    lines
+    let is_cut = filled.omitted > 0;
+    Text { lines: filled.lines.into_iter().enumerate().map(line).collect(), is_cut }
 }

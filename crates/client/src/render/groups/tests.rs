@@ -1,3 +1,5 @@
+mod shortening;
+
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
@@ -124,24 +126,6 @@ fn without_summaries_only_identical_replies_share_a_row() {
 }
 
 #[test]
-fn a_terminal_sums_up_the_rows_that_do_not_fit_and_still_shows_the_failure() {
-    let mut entries = fleet(
-        10,
-        |region, number| json!({"status": "disabled", "disable_message": format!("INC-{region}{number}")}),
-    );
-    entries.push(("db1.eu.example.net".into(), "eu".into(), Err(Status::Failed("no puppet"))));
-    let text = table("puppet status", &entries, TERMINAL);
-    let lines: Vec<_> = text.lines().collect();
-    assert_eq!(lines.len(), 18, "{text}");
-    assert!(
-        lines[16].starts_with("(15 other values)") && lines[16].ends_with("web[01-10].us"),
-        "{text}"
-    );
-    assert!(lines[17].starts_with("failed: no puppet") && lines[17].ends_with("db1.eu"), "{text}");
-    assert_eq!(table("puppet status", &entries, PIPE).matches("INC-").count(), 30);
-}
-
-#[test]
 fn many_outputs_do_not_push_out_the_node_with_another_exit_code() {
     let entries = fleet(
         10,
@@ -179,6 +163,68 @@ fn many_regions_are_listed_in_each_row() {
     let text = table("service status", &(1..=20).map(shop).collect::<Vec<_>>(), PIPE);
     assert!(text.ends_with("stopped      1  pos.shop3\n    regions: shop3 (1)\n"), "{text}");
     assert_eq!(text.matches(" (1)").count(), 20, "{text}");
+}
+
+#[test]
+fn three_regions_with_long_names_keep_their_columns() {
+    for regions in
+        [["ap-southeast", "eu-central", "us-east"], ["ap-southeast-2", "eu-central-1", "us-east-1"]]
+    {
+        let node = |number: usize| {
+            let data = json!({"status": if number == 7 { "stopped" } else { "running" }});
+            reply(&format!("web{number}.example.net"), regions[number % 3], data)
+        };
+        let mut entries: Vec<_> = (0..30).map(node).collect();
+        entries.push(("db1.example.net".into(), regions[0].into(), Err(Status::MaybeMissed)));
+        for form in [PIPE, TERMINAL] {
+            let text = table("service status", &entries, form);
+            let heading = text.lines().next().unwrap();
+            assert!(regions.iter().all(|region| heading.contains(region)), "{text}");
+            assert!(text.contains("web7") && text.contains("db1"), "{text}");
+            assert!(text.lines().all(|line| width_of(line) <= 80), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_wide_terminal_is_used_and_a_pipe_is_not() {
+    let message = "Disabled via MCollective by choria=alice.mcollective at 2027-01-02 06:33";
+    let entries = fleet(1, |_, _| json!({"status": "disabled", "disable_message": message}));
+    let wide = Form { space: Some(Space { columns: 160, lines: 18 }), ..PIPE };
+    let row = format!("\ndisabled  {message}      3");
+    assert!(table("puppet status", &entries, wide).contains(&row));
+    assert!(table("puppet status", &entries, PIPE).lines().all(|line| width_of(line) <= 80));
+}
+
+#[test]
+fn group_by_is_suggested_if_times_divide_whole_replies() {
+    let columns = Columns::Identical { declared: vec!["md5".into(), "mtime".into()] };
+    let text = |mtime: fn(&str) -> &str| {
+        let entries = fleet(1, |region, _| json!({"md5": "ab", "mtime": mtime(region)}));
+        groups_text(&census(&entries).group(&columns), PIPE).replace('\n', " ")
+    };
+    assert!(text(|region| region).ends_with("use --group-by with any of:     md5, mtime "));
+    assert!(!text(|_| "noon").contains("--group-by"));
+}
+
+#[test]
+fn an_agent_that_succeeds_with_a_failed_command_does_not_look_healthy() {
+    let updates = |broken: &'static str| {
+        fleet(
+            1,
+            |region, _| json!({"exitcode": u8::from(region == broken), "outdated_packages": []}),
+        )
+    };
+    for action in ["package checkupdates", "package yum_checkupdates"] {
+        let text = table(action, &updates("us"), PIPE);
+        let row = text.lines().last().unwrap();
+        assert!(row.starts_with("1 ") && row.ends_with("  1  web01.us"), "{text}");
+        assert!(table(action, &updates("none"), PIPE).starts_with("OUTDATED_PACKAGES  NODES"));
+    }
+    let timeouts = fleet(1, |_, _| json!({"success": false, "stdout": "started"}));
+    assert!(table("shell run", &timeouts, PIPE).contains("\nfalse    started  "));
+    let tasks = fleet(1, |_, _| json!({"task": "a::b", "exitcode": 0, "completed": false}));
+    assert!(table("bolt_tasks task_status", &tasks, PIPE).starts_with("COMPLETED  "));
 }
 
 #[test]
@@ -295,13 +341,14 @@ proptest! {
             (name, region, FAILURES.get(*kind).map_or(data, |message| Err(Status::Failed(message))))
         };
         let entries: Vec<Entry> = values.iter().enumerate().map(entry).collect();
-        let groups = census(&entries).group(&Columns::Identical);
+        let columns = Columns::Identical { declared: Vec::new() };
+        let groups = census(&entries).group(&columns);
         for form in [PIPE, TERMINAL] {
             let text = groups_text(&groups, form);
             prop_assert!(text.lines().all(|line| width_of(line) <= 80), "{}", text);
             prop_assert!(form.space.is_none_or(|space| text.lines().count() <= space.lines), "{}", text);
             let end = text.find("NODES").unwrap() + "NODES".len();
-            let rows = text.lines().skip(1).filter(|line| !line.starts_with([' ', 'A', 'N']));
+            let rows = text.lines().skip(1).filter(|line| !line.starts_with([' ', 'A', 'F', 'N', 'S']));
             let count = |line: &str| {
                 let mut cells = line.to_owned();
                 while width_of(&cells) > end {
