@@ -63,6 +63,14 @@ pub enum FilterError {
         /// The query.
         query: String,
     },
+    /// A value of `-I` is a range of names, as a table prints it.
+    #[error(
+        "-I does not accept a range such as {range:?}, because a printed list may be cut; to select the nodes of a row, ask the question with --show-if OUTPUT=VALUE -j, and pipe that into this command with --nodes -"
+    )]
+    Range {
+        /// The value.
+        range: String,
+    },
     /// A value of `-I` contains several names, or list syntax around a name.
     #[error("{name:?} is not an identity; use -I once for each node")]
     Identities {
@@ -143,6 +151,9 @@ fn check(filter: &Filter) -> Result<(), FilterError> {
         }
         match is_regex(identity) {
             true => check_regex(identity)?,
+            false if is_range(identity) => {
+                return Err(FilterError::Range { range: identity.clone() });
+            }
             false if identity.contains(LIST_SYNTAX) || identity.contains(',') => {
                 return Err(FilterError::Identities { name: identity.clone() });
             }
@@ -165,6 +176,15 @@ fn all_of(mut expressions: Vec<String>) -> Option<String> {
 /// Returns true if nodes read a word as a regular expression.
 fn is_regex(word: &str) -> bool {
     word.len() > 1 && word.starts_with('/') && word.ends_with('/')
+}
+
+/// Returns true if a word has numbers in brackets, as in `web[01-18,28].eu`.
+fn is_range(word: &str) -> bool {
+    let mut lists = word.split('[').skip(1).filter_map(|rest| Some(rest.split_once(']')?.0));
+    lists.any(|list| {
+        list.starts_with(|first: char| first.is_ascii_digit())
+            && list.chars().all(|it| it.is_ascii_digit() || matches!(it, '-' | ','))
+    })
 }
 
 /// Returns the identities of a filter that consists only of literal identities and `agent`. Such a
@@ -273,6 +293,18 @@ mod tests {
                     || error.contains("is not an identity")
             );
         }
+    }
+
+    #[test]
+    fn a_range_is_refused_with_the_way_to_select_its_nodes() {
+        let filter = |name: &str| {
+            FilterWords { identities: vec![name.to_owned()], ..Default::default() }.filter(None)
+        };
+        for range in ["web[01-18].ap", "web[1,3]", "db1 web[1-2,7].example.net"] {
+            let error = filter(range).unwrap_err().to_string();
+            assert!(error.contains("a range") && error.contains("--show-if"), "{error}");
+        }
+        assert!(filter("/web[1-3]/").is_ok());
     }
 
     #[test]
