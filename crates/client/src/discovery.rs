@@ -30,6 +30,7 @@ pub(crate) use source::{Source, Wanted};
 
 use crate::client::{Client, ExchangeError};
 use crate::connection::ConnectionError;
+use crate::fabric::Missing;
 use crate::filter::literal_identities;
 
 /// The way in which nodes are found.
@@ -66,6 +67,8 @@ pub struct Discovered {
     pub missing: Vec<String>,
     /// Messages for a user at a terminal.
     pub(crate) notes: Vec<String>,
+    /// The regions that were missing from the results in a list, unless their commands allowed that.
+    pub(crate) gaps: Missing,
     seen: BTreeSet<Identity>,
 }
 

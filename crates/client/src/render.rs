@@ -41,6 +41,11 @@ use crate::missed::Missed;
 pub(crate) struct Context {
     #[serde(flatten)]
     pub(crate) missing: Missing,
+    /// The missing regions that the command was allowed to miss, and `all` if that includes the missing
+    /// sources. Left out if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.9.0"))]
+    pub(crate) allowed_missing_regions: Vec<String>,
     #[serde(flatten)]
     pub(crate) missed: Missed,
     /// The job to which the run belongs. Left out if none is stored.

@@ -82,6 +82,21 @@ impl Shortfall {
         self.allowed.iter().any(|name| allows(name, region))
     }
 
+    /// Returns the names of these missing regions that the user accepts. `all` is among them if the user also
+    /// accepts the missing sources.
+    pub(crate) fn allowed_among(&self, missing: &Missing) -> Vec<String> {
+        let regions = missing.regions.iter().map(|lost| &lost.region).filter(|it| self.allows(it));
+        let all = self.allowed.iter().find(|it| *it == ALL_REGIONS && !missing.sources.is_empty());
+        regions.chain(all).cloned().collect()
+    }
+
+    /// Returns the missing regions and sources that none of these names and patterns accepts.
+    pub(crate) fn refused(mut missing: Missing, allowed: &[String]) -> Missing {
+        missing.regions.retain(|lost| !allowed.iter().any(|name| allows(name, &lost.region)));
+        missing.sources.retain(|_| !allowed.iter().any(|name| name == ALL_REGIONS));
+        missing
+    }
+
     /// Returns true if a region is missing, or may be, and the user does not accept that.
     pub(crate) fn lacks_required_region(&self) -> bool {
         let mut away = self.regions.away.iter().filter(|_| self.needs_away);

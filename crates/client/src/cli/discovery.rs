@@ -2,6 +2,7 @@
 
 mod follow;
 mod found;
+mod gaps;
 mod listed;
 
 use std::collections::BTreeMap;
@@ -65,8 +66,17 @@ pub(super) struct Way {
     pub(super) source: Option<Source>,
     /// The part of the fleet that a later run of a job still needs.
     pub(super) revisit: Revisit,
-    /// True if the command is the first run of a named job, which names the regions that it does not ask.
-    begins_job: bool,
+    job_run: JobRun,
+}
+
+/// The place of a command among the runs of a named job.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum JobRun {
+    None,
+    /// The run that names the regions that it does not ask.
+    First,
+    /// A run whose list of nodes is fixed, even if it lacks a region.
+    Later,
 }
 
 impl Way {
@@ -83,15 +93,16 @@ impl Way {
         self.asks_nodes(wanted) && literal_identities(&wanted.filter, &wanted.agent).is_none()
     }
 
-    /// Returns the nodes that the source names.
+    /// Returns the nodes that the source names. `allowed` has the regions that may be missing.
     pub(super) async fn look_up(
         self,
         wanted: &Wanted,
+        allowed: &[String],
         console: &mut Console,
     ) -> Result<Found, CommandError> {
         let start = Instant::now();
         let named = self.named(wanted, console).await?.unwrap_or_default();
-        Ok(self.found(named, Reach::default(), start, console))
+        Ok(self.found(named, Reach::default(), allowed, start, console))
     }
 
     async fn named(
@@ -111,6 +122,7 @@ impl Way {
         self,
         discovered: Discovered,
         mut reach: Reach,
+        allowed: &[String],
         start: Instant,
         console: &mut Console,
     ) -> Found {
@@ -120,7 +132,10 @@ impl Way {
             ));
         }
         print_warnings(&discovered, console);
-        let Discovered { nodes, missing, .. } = discovered;
+        let Discovered { nodes, missing, gaps, .. } = discovered;
+        if self.job_run != JobRun::Later {
+            reach.shortfall.add_regions(gaps::report(gaps, allowed, console));
+        }
         reach.shortfall.silent_sources = missing;
         Found { method: self.method, nodes, reach, duration: start.elapsed(), ..Found::default() }
     }
@@ -145,7 +160,9 @@ impl DiscoveryArgs {
         client: &mut Client,
         wanted: &Wanted,
     ) -> Result<Way, CommandError> {
-        way.begins_job = job.is_named() && !job.has_history();
+        if job.is_named() {
+            way.job_run = if job.has_history() { JobRun::Later } else { JobRun::First };
+        }
         if way.broadcasts(wanted) {
             way.revisit = Box::pin(Revisit::of(job, self.purpose(client, wanted), client)).await?;
         }
@@ -222,7 +239,12 @@ impl DiscoveryArgs {
             return Err(CommandError::Option { option: FROM_JOB, problem });
         }
         let source = Some(Source::Job { name: name.to_owned(), nodes: Vec::new() });
-        Ok(Way { method: "job".to_owned(), source, revisit: Revisit::default(), begins_job: false })
+        Ok(Way {
+            method: "job".to_owned(),
+            source,
+            revisit: Revisit::default(),
+            job_run: JobRun::None,
+        })
     }
 
     /// Returns the way in which nodes are found. A list of nodes takes precedence over all other
@@ -277,7 +299,12 @@ impl DiscoveryArgs {
             other => return Err(CommandError::Method { method: other.to_owned() }),
         };
         self.check_options(name, &options)?;
-        Ok(Way { method: name.to_owned(), source, revisit: Revisit::default(), begins_job: false })
+        Ok(Way {
+            method: name.to_owned(),
+            source,
+            revisit: Revisit::default(),
+            job_run: JobRun::None,
+        })
     }
 
     fn external(

@@ -169,6 +169,14 @@ pub enum CommandError {
     /// The command found nothing, but did not reach all regions.
     #[error("{0}, but regions may be missing")]
     Incomplete(Box<Self>),
+    /// The result that selects the nodes of a new job lacks a region.
+    #[error(
+        "nothing was sent, because a job cannot add the missing nodes to its list later; select the nodes again when all regions are reached, or add --allow-missing-regions {regions}"
+    )]
+    IncompleteList {
+        /// The value of the option that accepts the list.
+        regions: String,
+    },
     /// The user interrupted the command before it had results.
     #[error("interrupted")]
     Interrupted,
@@ -257,6 +265,7 @@ impl CommandError {
             | Self::Task(_)
             | Self::TaskSource(_)
             | Self::Incomplete(_)
+            | Self::IncompleteList { .. }
             | Self::Interrupted
             | Self::Output(_) => Verdict::Partial,
         }

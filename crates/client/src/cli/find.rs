@@ -98,7 +98,9 @@ impl FindArgs {
             if !self.connect.federations.is_empty() {
                 console.warn("no node is asked, so the list may have nodes outside --federations; use --dm broadcast");
             }
-            way.look_up(&wanted, console).await
+            let allowed =
+                [profile.allow_missing_regions, environment.allow_missing_regions.clone()];
+            way.look_up(&wanted, &allowed.concat(), console).await
         };
         self.print(found?, open, console)
     }

@@ -238,7 +238,9 @@ impl PingArgs {
         let mut verdict = if is_short { Verdict::Partial } else { Verdict::Good };
         if self.format.is_document() {
             let missed = shortfall.missed.clone();
-            let context = Context { missing: with_silent(shortfall, silent), missed, job: None };
+            let missing = with_silent(shortfall, silent);
+            let allowed_missing_regions = shortfall.allowed_among(&missing);
+            let context = Context { missing, allowed_missing_regions, missed, job: None };
             console.print(&self.format.write(&ping_document(outcome, context), 3))?;
         } else if self.names {
             let names = outcome.answers.iter().map(|answer| answer.sender.as_str());

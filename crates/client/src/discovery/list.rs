@@ -4,6 +4,7 @@
 mod documents;
 mod entries;
 mod excluded;
+mod gaps;
 mod inventory;
 mod mentions;
 mod piece;
@@ -22,6 +23,7 @@ pub(crate) use entries::{OwnEntries, OwnList, near_matches};
 pub(crate) use excluded::Excluded;
 
 use super::Discovered;
+use crate::fabric::Missing;
 
 /// The maximum number of names in a list. A longer one is refused.
 const NAMES_MAX: usize = 1_000_000;
@@ -108,6 +110,8 @@ struct Names {
     silent: Vec<String>,
     /// The agents and actions of the results that `--show-if` has narrowed.
     selections: Vec<(String, String)>,
+    /// The regions that the results lack, if their nodes are asked.
+    gaps: Missing,
     /// True if a list of nodes to spare may have cells, keys or values besides its names.
     has_other_cells: bool,
     /// The column or key whose nodes are asked, and another one with full host names.
@@ -149,7 +153,8 @@ impl Syntax {
 /// Returns [`ListError`] if the list is invalid.
 pub fn parse_list(text: &str, format: ListFormat, origin: &Path) -> Result<Discovered, ListError> {
     let names = Names::parse(text, format, Purpose::Ask, origin)?;
-    let mut discovered = Discovered { troubles: names.left_out, ..Discovered::default() };
+    let mut discovered =
+        Discovered { troubles: names.left_out, gaps: names.gaps, ..Discovered::default() };
     discovered.notes.extend(names.choice.map(|(used, other)| {
         let list = origin.display();
         format!("node list {list}: the nodes are those in {used}; {other} also has host names")
@@ -170,6 +175,7 @@ impl Names {
             failed: Vec::new(),
             silent: Vec::new(),
             selections: Vec::new(),
+            gaps: Missing::default(),
             has_other_cells: false,
             choice: None,
         }

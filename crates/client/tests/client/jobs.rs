@@ -10,6 +10,7 @@ mod listed;
 mod missed;
 mod named;
 mod observing;
+mod piped;
 mod regions;
 mod returning;
 mod reversing;

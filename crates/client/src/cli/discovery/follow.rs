@@ -4,7 +4,7 @@ use antiphon_wire::{Filter, Identity};
 use tokio::time::Instant;
 
 use super::listed::RollCall;
-use super::{DiscoveryArgs, Found, Way};
+use super::{DiscoveryArgs, Found, JobRun, Way};
 use crate::cli::CommandError;
 use crate::cli::job::Revisit;
 use crate::cli::reach::Reach;
@@ -24,7 +24,7 @@ impl DiscoveryArgs {
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
         let purpose = self.purpose(session.client, wanted);
-        let begins_job = way.begins_job;
+        let begins_job = way.job_run == JobRun::First;
         let mut found;
         match std::mem::take(&mut way.revisit) {
             Revisit::Fleet { returned } => {
@@ -95,7 +95,8 @@ impl DiscoveryArgs {
         }
         let copies = way.source.is_none().then(|| discovered.copies.clone());
         let is_listed = way.source.is_some() && !is_broadcast;
-        let mut found = way.found(discovered, reach, start, session.console);
+        let allowed = &session.client.allow_missing_regions;
+        let mut found = way.found(discovered, reach, allowed, start, session.console);
         if let Some(roll_call) = roll_call {
             roll_call.end(&mut found, filter, purpose, session.client).await?;
         }

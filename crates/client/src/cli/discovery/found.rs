@@ -84,7 +84,9 @@ impl Found {
     pub(in crate::cli) fn context(&self, client: &Client) -> Context {
         let shortfall = &self.reach.shortfall;
         let missed = shortfall.missed.clone();
-        Context { missing: shortfall.missing(), missed, job: client.job.summary() }
+        let missing = shortfall.missing();
+        let allowed_missing_regions = shortfall.allowed_among(&missing);
+        Context { missing, allowed_missing_regions, missed, job: client.job.summary() }
     }
 
     /// Ends a command without a job, whose nodes have this result. Returns its exit code.

@@ -76,6 +76,7 @@ impl Sequence<'_> {
     ) -> Result<Exit, CommandError> {
         let Self { work, mut way, wanted, discovery, batch, limit, stop_at, acting, is_harmless } =
             self;
+        Box::pin(way.check_list_for_job(wanted, session)).await?;
         let mut first = Box::pin(FirstJob::read(&work, wanted, session)).await?;
         let mut open = open_after(first.as_mut(), work, Access::Append, session).await?;
         if let (Some(first), Some(Source::Job { nodes, .. })) = (&mut first, &mut way.source) {

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::documents::{self, Part};
 use super::row::{Label, Row, words};
-use super::{NAMES_MAX, Names, Purpose, inventory, is_full_name, node, rundeck};
+use super::{NAMES_MAX, Names, Purpose, gaps, inventory, is_full_name, node, rundeck};
 use crate::discovery::mistake::Mistake;
 use crate::text::cut;
 
@@ -160,8 +160,9 @@ fn add_list(key: &str, list: &Value, names: &mut Names) -> Result<(), Mistake> {
 fn add_object(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
     if let Some((key, replies)) = replies(fields) {
         // `jq --slurp` puts several results into a list.
-        if names.purpose == Purpose::Spare {
-            check_success(fields, names.purpose)?;
+        match names.purpose {
+            Purpose::Spare => check_success(fields, names.purpose)?,
+            Purpose::Ask => names.gaps.add(gaps::of_result(fields)),
         }
         // A person's list may have a `task_id` too, but no states.
         names.has_other_cells |=
