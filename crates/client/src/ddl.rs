@@ -81,14 +81,19 @@ pub fn find(agent: &str, folders: &[PathBuf]) -> Result<AgentDdl, DdlError> {
 /// Finds the DDL of an agent, as [`find`] does.
 pub(crate) fn load(agent: &str, folders: &[PathBuf]) -> Result<Loaded, DdlError> {
     let Some((name, text)) = BUILTIN.iter().find(|(name, _)| *name == agent) else {
-        return site_file(agent, folders)?.ok_or_else(|| unknown(agent, folders));
+        let (path, loaded) = site_file(agent, folders)?.ok_or_else(|| unknown(agent, folders))?;
+        if loaded.ddl.metadata.name != agent {
+            let (agent, name) = (agent.to_owned(), loaded.ddl.metadata.name);
+            return Err(DdlError::OtherAgent { path, agent, name });
+        }
+        return Ok(loaded);
     };
     let mut loaded = parse((*text).to_owned(), Path::new(name))?;
     if FIXED.contains(&agent) {
         return Ok(loaded);
     }
     match site_file(agent, folders) {
-        Ok(Some(site)) => {
+        Ok(Some((_, site))) => {
             extend::agent(&mut loaded.ddl, site.ddl);
             loaded.texts.extend(site.texts);
         }
@@ -98,15 +103,26 @@ pub(crate) fn load(agent: &str, folders: &[PathBuf]) -> Result<Loaded, DdlError>
     Ok(loaded)
 }
 
+/// Returns true for the built-in actions that a node can run twice without harm.
+pub(crate) fn changes_nothing(agent: &str, action: &str) -> bool {
+    agent == "rpcutil"
+        || READING.iter().any(|(known, actions)| *known == agent && actions.contains(&action))
+}
+
+/// Returns true if an output of a built-in agent is known to be a version.
+pub(crate) fn is_version(agent: &str, output: &str) -> bool {
+    VERSIONS.iter().any(|(known, outputs)| *known == agent && outputs.contains(&output))
+}
+
 /// Reads the first file for an agent in the library folders, if there is one.
-fn site_file(agent: &str, folders: &[PathBuf]) -> Result<Option<Loaded>, DdlError> {
+fn site_file(agent: &str, folders: &[PathBuf]) -> Result<Option<(PathBuf, Loaded)>, DdlError> {
     // A name with a path separator could lead out of the folder.
     if agent.contains(['/', '\\']) {
         return Ok(None);
     }
     for path in agent_folders(folders).map(|folder| folder.join(format!("{agent}.json"))) {
         match read_sound_text(&path) {
-            Ok(text) => return parse(text, &path).map(Some),
+            Ok(text) => return parse(text, &path).map(|loaded| Some((path, loaded))),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
             Err(source) => return Err(DdlError::Read { path, source }),
         }

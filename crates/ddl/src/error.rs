@@ -32,6 +32,19 @@ pub enum DdlError {
         /// The cause.
         source: std::io::Error,
     },
+    /// The file for one agent describes another, which would get the request.
+    #[error(
+        "the DDL {} has the metadata.name {name:?}, so the request would not go to {agent:?}; correct that name, or rename the file",
+        path.display()
+    )]
+    OtherAgent {
+        /// The file.
+        path: PathBuf,
+        /// The agent that was asked for.
+        agent: String,
+        /// The agent that the file describes.
+        name: String,
+    },
     /// A DDL is malformed.
     #[error("the DDL {} is malformed", path.display())]
     Malformed {

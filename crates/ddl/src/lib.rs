@@ -29,7 +29,7 @@ pub struct AgentDdl {
     /// General properties of the agent.
     pub metadata: Metadata,
     /// The actions of the agent.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub actions: Vec<Action>,
 }
 
@@ -39,13 +39,13 @@ pub struct Metadata {
     /// The agent's name.
     pub name: String,
     /// The version of the agent.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub version: String,
     /// The timeout of an action, in seconds. 0 means 10 seconds.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub timeout: u64,
     /// True if any single node may answer for all.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub service: bool,
 }
 
@@ -53,7 +53,7 @@ pub struct Metadata {
 #[derive(Clone, Debug, Deserialize)]
 pub struct Action {
     /// The name of the action.
-    #[serde(rename = "action")]
+    #[serde(rename = "action", deserialize_with = "nullable")]
     pub name: String,
     /// The description of the action.
     #[serde(default, deserialize_with = "or_default")]
@@ -62,10 +62,10 @@ pub struct Action {
     #[serde(default, deserialize_with = "or_default")]
     pub display: Display,
     /// The inputs, by name.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable_entries")]
     pub input: BTreeMap<String, Input>,
     /// The outputs, by name.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable_entries")]
     pub output: BTreeMap<String, Output>,
     /// The summaries of outputs over all replies.
     #[serde(default, deserialize_with = "or_default")]
@@ -91,10 +91,10 @@ pub enum Display {
 pub struct Input {
     /// The type: `string`, `integer`, `float`, `number`, `boolean`, `list`, `hash` or `array`.
     /// Empty means `string`.
-    #[serde(rename = "type", default)]
+    #[serde(rename = "type", default, deserialize_with = "nullable")]
     pub kind: String,
     /// True if the input may be omitted.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub optional: bool,
     /// The value if the input is omitted.
     pub default: Option<Value>,
@@ -102,10 +102,10 @@ pub struct Input {
     pub validation: Option<String>,
     /// The maximum length of a string: in bytes for clients, in characters for nodes. 0 means no
     /// limit, and clients then skip the validation.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub maxlength: usize,
     /// The allowed values of a `list`.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable_elements")]
     pub list: Vec<String>,
 }
 
@@ -123,9 +123,10 @@ pub struct Output {
 #[derive(Clone, Debug, Deserialize)]
 pub struct Aggregate {
     /// `summary`, `boolean_summary`, `average` or `chart`.
+    #[serde(deserialize_with = "nullable")]
     pub function: String,
     /// The name of the output, and optionally an object with options.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub args: Vec<Value>,
 }
 
@@ -168,6 +169,27 @@ impl Action {
             }
         }
     }
+}
+
+/// Reads null as the empty value, as Choria does. Go writes null for an empty list or map.
+fn nullable<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    Ok(Option::deserialize(deserializer)?.unwrap_or_default())
+}
+
+/// Reads a list that may be null, and whose elements may be.
+fn nullable_elements<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    let elements: Vec<Option<String>> = nullable(deserializer)?;
+    Ok(elements.into_iter().map(Option::unwrap_or_default).collect())
+}
+
+/// Reads a map that may be null, and whose values may be.
+fn nullable_entries<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    deserializer: D,
+) -> Result<BTreeMap<String, T>, D::Error> {
+    let entries: BTreeMap<String, Option<T>> = nullable(deserializer)?;
+    Ok(entries.into_iter().map(|(name, value)| (name, value.unwrap_or_default())).collect())
 }
 
 /// Reads a field that only affects what is displayed. An invalid one must not keep a node from

@@ -168,3 +168,45 @@ async fn conflicting_inputs_get_a_warning_at_a_terminal() {
     assert_eq!(last_data(&log), json!({"tags": "b", "noop": true}));
     assert_eq!(run(&mut client, line).await.err, "");
 }
+
+#[test]
+fn null_is_read_as_an_empty_value() {
+    let input = json!({"type": null, "optional": null, "maxlength": null, "list": null});
+    let actions = json!([
+        {"action": "bare", "input": null, "output": null, "aggregate": null, "display": null},
+        {
+            "action": "full",
+            "input": {"a": input, "b": {"type": "list", "list": ["x", null]}},
+            "output": {"c": null},
+            "aggregate": [{"function": "summary", "args": ["c"]}, {"function": null, "args": null}],
+        },
+    ]);
+    let metadata = json!({"name": "site", "version": null, "timeout": null, "service": null});
+    let read = |actions| {
+        let folder =
+            library("site", &json!({"metadata": metadata, "actions": actions}).to_string());
+        find("site", &[folder.path().to_owned()]).unwrap()
+    };
+
+    let ddl = read(actions);
+
+    let full = ddl.action("full").unwrap();
+    assert_eq!(full.inputs(&["a=1".to_owned(), "b=x".to_owned()]).unwrap()["a"], "1");
+    assert!(full.output.contains_key("c") && full.aggregate[0].function == "summary");
+    assert!(read(Value::Null).actions.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn file_with_the_name_of_another_agent_only_extends_a_built_in_ddl() {
+    let text = json!({"metadata": {"name": "other"}, "actions": [{"action": "look"}]}).to_string();
+    let own = library("site", &text);
+    let (mut client, log) = client_with(&own).await;
+
+    let refused = run(&mut client, "req site look -I n1").await;
+
+    assert_eq!((refused.code(), log.lock().unwrap().len()), (64, 0));
+    let error = refused.result.unwrap_err().to_string();
+    assert!(error.contains("site.json has the metadata.name \"other\""), "{error}");
+    let extended = find("service", &[library("service", &text).path().to_owned()]).unwrap();
+    assert!(extended.metadata.name == "service" && extended.action("look").is_ok());
+}
