@@ -32,6 +32,34 @@ const FIXED: [&str; 2] = ["choria_util", "rpcutil"];
 const BUILT_INTO_CHORIA: [&str; 5] =
     ["aaa_signer", "choria_provision", "choria_registry", "executor", "scout"];
 
+/// The built-in actions that change nothing, by agent. No action of `rpcutil` changes anything either.
+const READING: [(&str, &[&str]); 6] = [
+    ("bolt_tasks", &["task_status"]),
+    ("choria_util", &["info", "machine_state", "machine_states"]),
+    (
+        "package",
+        &[
+            "apt_checkupdates",
+            "checkupdates",
+            "count",
+            "md5",
+            "search",
+            "status",
+            "yum_checkupdates",
+        ],
+    ),
+    ("puppet", &["last_run_summary", "status"]),
+    ("service", &["status"]),
+    ("shell", &["list", "status", "statuses"]),
+];
+
+/// The outputs of built-in actions that are versions, by agent.
+const VERSIONS: [(&str, &[&str]); 3] = [
+    ("choria_util", &["choria_version", "client_version", "version"]),
+    ("package", &["ensure", "release", "version"]),
+    ("rpcutil", &["version"]),
+];
+
 /// The DDL of an agent, with the texts from which it was read.
 pub(crate) struct Loaded {
     pub(crate) ddl: AgentDdl,

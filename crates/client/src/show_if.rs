@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use regex::Regex;
 use serde_json::{Map, Value};
 
-use crate::ddl::Action;
+use crate::ddl::{Action, is_version};
 use crate::filter::{Case, build_regex};
 use crate::outputs::{Output, UnknownOutput, text};
 
@@ -16,6 +16,18 @@ pub(crate) struct Condition {
     pub(crate) typed: String,
     output: Output,
     test: Test,
+    /// The meaning of a dot in the output.
+    dot: Dot,
+}
+
+/// The meaning of a dot in a value that is compared: 8.10 is less than 8.6, but is the later version.
+#[derive(Clone, Copy, Debug)]
+enum Dot {
+    Decimal,
+    /// The output is a version, so that the value is not a number.
+    Refused,
+    /// The dot divides whole numbers. This only serves to point out a result that may surprise.
+    Version,
 }
 
 type Accepts = fn(Ordering) -> bool;
@@ -25,7 +37,13 @@ enum Test {
     Is(Pattern),
     IsNot(Pattern),
     /// Holds if the function accepts the order of the value and the number.
-    Compares(Accepts, f64),
+    Compares(Accepts, Bound),
+}
+
+#[derive(Clone, Debug)]
+struct Bound {
+    number: f64,
+    as_version: Option<Vec<u64>>,
 }
 
 #[derive(Clone, Debug)]
@@ -61,7 +79,7 @@ pub(crate) enum ConditionError {
 impl Condition {
     /// Parses a condition on an output of `action`. The first operator counts, because values such as lock
     /// messages may contain further ones.
-    pub(crate) fn parse(typed: &str, action: &Action) -> Result<Self, ConditionError> {
+    pub(crate) fn parse(typed: &str, agent: &str, action: &Action) -> Result<Self, ConditionError> {
         let malformed = || ConditionError::Malformed(typed.to_owned());
         let start = typed.find(['=', '!', '<', '>']).ok_or_else(malformed)?;
         let (name, rest) = typed.split_at(start);
@@ -69,7 +87,9 @@ impl Condition {
             return Err(malformed());
         }
         let test = Test::parse(rest).ok_or_else(malformed)??;
-        Ok(Self { typed: typed.to_owned(), output: Output::of(action, name.trim())?, test })
+        let output = Output::of(action, name.trim())?;
+        let dot = if is_version(agent, &output.name) { Dot::Refused } else { Dot::Decimal };
+        Ok(Self { typed: typed.to_owned(), output, test, dot })
     }
 }
 
@@ -81,14 +101,35 @@ pub(crate) fn tests_output(conditions: &[Condition], name: &str) -> bool {
 /// Tests the data of a successful reply. All conditions must hold.
 pub(crate) fn test<'a>(conditions: &'a [Condition], data: &Map<String, Value>) -> Match<'a> {
     let mut result = Match::Yes;
-    for Condition { output, test, .. } in conditions {
-        match test.holds(output.value(data)) {
+    for Condition { output, test, dot, .. } in conditions {
+        match test.holds(output.value(data), *dot) {
             Some(true) => {}
             Some(false) => return Match::No,
             None => result = Match::NotANumber(&output.name),
         }
     }
     result
+}
+
+/// Returns a condition and the value that it has read as a decimal number, if reading that value as a
+/// version would change whether the reply is selected.
+pub(crate) fn ambiguity<'a>(
+    conditions: &'a [Condition],
+    data: &Map<String, Value>,
+) -> Option<(&'a Condition, String)> {
+    let mut ambiguous = None;
+    let (mut as_decimal, mut as_version) = (true, true);
+    for condition in conditions {
+        let value = condition.output.value(data);
+        let holds = condition.test.holds(value, condition.dot)?;
+        let would_hold = condition.test.holds(value, Dot::Version).unwrap_or(holds);
+        if holds != would_hold {
+            ambiguous = Some((condition, text(value).into_owned()));
+        }
+        as_decimal &= holds;
+        as_version &= would_hold;
+    }
+    ambiguous.filter(|_| as_decimal != as_version)
 }
 
 impl Test {
@@ -107,6 +148,7 @@ impl Test {
             comparisons.into_iter().find_map(|(value, accepts)| Some((value?, accepts)))
         {
             let bound = number(value).ok_or_else(|| ConditionError::NotANumber(value.to_owned()));
+            let bound = bound.map(|number| Bound { number, as_version: version(value) });
             return Some(bound.map(|bound| Self::Compares(accepts, bound)));
         }
         Some(if let Some(value) = after("==") {
@@ -121,14 +163,25 @@ impl Test {
     }
 
     /// Returns `None` if the value cannot be compared.
-    fn holds(&self, value: &Value) -> Option<bool> {
+    fn holds(&self, value: &Value, dot: Dot) -> Option<bool> {
         match self {
             Self::Is(pattern) => Some(pattern.matches(value)),
             Self::IsNot(pattern) => Some(!pattern.matches(value)),
-            Self::Compares(accepts, bound) => {
+            Self::Compares(accepts, bound) => bound.order_of(value, dot).map(accepts),
+        }
+    }
+}
+
+impl Bound {
+    /// Returns whether a value is below or above this bound, or `None` if it cannot be compared.
+    fn order_of(&self, value: &Value, dot: Dot) -> Option<Ordering> {
+        match dot {
+            Dot::Refused if text(value).contains('.') => None,
+            Dot::Refused | Dot::Decimal => {
                 let value = value.as_f64().or_else(|| number(value.as_str()?.trim()))?;
-                value.partial_cmp(bound).map(accepts)
+                value.partial_cmp(&self.number)
             }
+            Dot::Version => Some(version(value.as_str()?.trim())?.cmp(self.as_version.as_ref()?)),
         }
     }
 }
@@ -185,6 +238,13 @@ fn number(text: &str) -> Option<f64> {
     text.parse().ok().filter(|number: &f64| number.is_finite())
 }
 
+/// Returns the numbers of a version, without zeros at its end.
+fn version(text: &str) -> Option<Vec<u64>> {
+    let mut numbers: Vec<u64> = text.split('.').map(|it| it.parse().ok()).collect::<Option<_>>()?;
+    while numbers.pop_if(|last| *last == 0).is_some() {}
+    Some(numbers)
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -197,7 +257,7 @@ mod tests {
 
     /// Tests a reply in which `v` has this value. Returns `None` if it is not a number.
     fn holds(condition: &str, value: &Value) -> Option<bool> {
-        let conditions = [Condition::parse(condition, &action()).unwrap()];
+        let conditions = [Condition::parse(condition, "site", &action()).unwrap()];
         match test(&conditions, json!({"v": value}).as_object().unwrap()) {
             Match::Yes => Some(true),
             Match::No => Some(false),
@@ -250,7 +310,8 @@ mod tests {
 
     #[test]
     fn a_condition_that_fails_decides_even_beside_one_that_cannot_be_tested() {
-        let conditions = ["v<1", "w=a"].map(|typed| Condition::parse(typed, &action()).unwrap());
+        let conditions =
+            ["v<1", "w=a"].map(|typed| Condition::parse(typed, "site", &action()).unwrap());
         let result = |w| test(&conditions, json!({"v": "x", "w": w}).as_object().unwrap());
         assert_eq!((result("a"), result("b")), (Match::NotANumber("v"), Match::No));
     }
@@ -266,7 +327,7 @@ mod tests {
             ("v=//", "it is empty"),
             ("vv=1", "no output \"vv\"; its outputs are v, w"),
         ] {
-            let error = Condition::parse(typed, &action()).unwrap_err().to_string();
+            let error = Condition::parse(typed, "site", &action()).unwrap_err().to_string();
             assert!(error.contains(expected), "{typed}: {error}");
         }
     }

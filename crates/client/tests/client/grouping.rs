@@ -200,6 +200,38 @@ async fn value_that_is_not_a_number_is_reported() {
     assert!(ended.err.ends_with("it is not a number there: db1.far.ap\n"), "{ended:?}");
 }
 
+/// A node whose package and whose command's output are `8.10`.
+fn eight_ten(name: &str, body: &Value) -> Vec<String> {
+    if body == "ping" {
+        return silent(name, body);
+    }
+    vec![ok(body, json!({"ensure": "8.10", "stdout": "8.10\n"}))]
+}
+
+#[tokio::test(start_paused = true)]
+async fn version_with_one_dot_is_not_a_number() {
+    let (mut client, _) = among(&[("n1", eight_ten)]).await;
+    let line = "req package status package=a --show-if Ensure<8.6 --senders";
+    let ended = run(&mut client, line).await;
+    assert_eq!((ended.code(), ended.out.as_str()), (2, ""));
+    assert!(ended.err.ends_with("it is not a number there: n1\n"), "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn decimal_that_may_be_a_version_gets_a_note_at_a_terminal() {
+    let (mut client, _) = among(&[("n1", eight_ten)]).await;
+    for (bound, environment, has_note) in [
+        ("8.6", watched(), true),
+        ("9.1", watched(), false),
+        ("8.6", Environment::default(), false),
+    ] {
+        let line = format!("req shell run command=a --show-if stdout<{bound} --senders");
+        let ended = run_in(&mut client, &line, environment).await;
+        assert_eq!((ended.code(), ended.out.as_str()), (0, "n1\n"));
+        assert_eq!(ended.err.contains("reads 8.10 as a decimal number"), has_note, "{ended:?}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn next_command_takes_only_the_selected_nodes() {
     let (mut client, log) = among(&FLEET).await;

@@ -136,6 +136,7 @@ impl ReqArgs {
             *verdict = Verdict::Partial;
         }
         warn_of_namesakes(gathered, &selected, console);
+        note_versions(view, gathered, console);
         let has_list =
             |typed: &str| typed.split_once(',').is_some_and(|(_, rest)| rest.contains('='));
         if selected.results.replies.is_empty()
@@ -167,6 +168,22 @@ fn warn_of_failed_senders(results: &Results, action: &Action, console: &mut Cons
         console.warn(&format!(
             "the list includes nodes on which the action failed: {}; to list only the others, use --display ok",
             some_nodes(failed.lines(), NAMED)
+        ));
+    }
+}
+
+/// Points out a value that `--show-if` has read as a decimal number, although it may be a version. Prints
+/// nothing without a terminal, because it may as well be a load average that a cron job checks.
+fn note_versions(view: &View, gathered: &Gathered, console: &mut Console) {
+    if !console.progress {
+        return;
+    }
+    let mut replies = gathered.results.replies.iter().filter(|reply| reply.status.is_ok());
+    let ambiguity = replies.find_map(|reply| show_if::ambiguity(&view.conditions, &reply.data));
+    if let Some((condition, value)) = ambiguity {
+        console.say(&format!(
+            "note: {} reads {value} as a decimal number; if it is a version, the selection is wrong, so use a /regex/ instead",
+            condition.typed
         ));
     }
 }
