@@ -215,6 +215,14 @@ mod tests {
     }
 
     #[test]
+    fn actions_that_change_nothing_are_built_in() {
+        for (agent, actions) in READING {
+            let ddl = find(agent, &[]).unwrap();
+            assert!(actions.iter().all(|action| ddl.action(action).is_ok()), "{agent}");
+        }
+    }
+
+    #[test]
     fn descriptions_are_found_in_library_folders() {
         let folder = tempfile::tempdir().unwrap();
         let agents = folder.path().join("mcollective/agent");

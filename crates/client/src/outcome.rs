@@ -75,7 +75,7 @@ pub(crate) struct Run {
 /// The cases in which a command without `--job` prints `--except FILE`, which finishes its job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Offer {
-    /// A second run would be another job.
+    /// A second run would be another job, or can repeat the request on all nodes without harm.
     Never,
     /// The command has missed nodes that it should have reached.
     Always,

@@ -27,7 +27,7 @@ pub(in crate::cli) struct Sequence<'a> {
     pub(in crate::cli) limit: Option<Limit>,
     pub(in crate::cli) stop_at: Option<Count>,
     pub(in crate::cli) acting: Acting,
-    /// True if the requests change nothing, so that they need no stored job.
+    /// True if the requests change nothing, so that the user can simply repeat them.
     pub(in crate::cli) is_harmless: bool,
 }
 
@@ -120,7 +120,9 @@ impl Sequence<'_> {
         let job = std::mem::take(&mut session.client.job);
 
         warning.iter().for_each(|line| session.console.say(line));
-        let run = Run { offer: offer(limit, has_gap || job.has_unasked()), is_playbook: false };
+        let offer =
+            if is_harmless { Offer::Never } else { offer(limit, has_gap || job.has_unasked()) };
+        let run = Run { offer, is_playbook: false };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)
     }
 }

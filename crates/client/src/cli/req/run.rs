@@ -18,7 +18,7 @@ use crate::cli::session::Session;
 use crate::cli::view::View;
 use crate::client::Client;
 use crate::config::Config;
-use crate::ddl::{Action, AgentDdl, find};
+use crate::ddl::{Action, AgentDdl, changes_nothing, find};
 use crate::discovery::Wanted;
 use crate::job::{Acting, Inputs, Job, Reason, State, Work};
 use crate::limit::Limit;
@@ -27,9 +27,6 @@ use crate::reach::{Audience, Guess};
 use crate::results::{Results, Stats};
 use crate::rollout::{FollowedWork, avoid_splay};
 use crate::rpc::{Call, Gathered, Recipients, send_only};
-
-/// The agent whose requests change nothing, so that they need no stored job.
-const HARMLESS_AGENT: &str = "rpcutil";
 
 /// A request, checked as far as possible without a broker.
 pub(super) struct Plan {
@@ -153,7 +150,7 @@ impl ReqArgs {
             limit: plan.limit,
             stop_at,
             acting: if plan.wait.is_some() { Acting::Followed(None) } else { Acting::Action },
-            is_harmless: self.agent == HARMLESS_AGENT,
+            is_harmless: changes_nothing(&self.agent, &self.action),
         };
         sequence.run(&RequestSteps { args: self, plan }, session).await
     }

@@ -82,3 +82,31 @@ async fn selection_is_no_part_of_the_job() {
     assert_eq!((first.code(), first.out.as_str(), second.code()), (0, "", 0));
     assert_eq!(counts(&second), ["done in earlier runs 2"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn unnamed_offline_nodes_may_not_match_a_filter_and_have_one_row() {
+    let (site, _us) = Site::listed(&["a", "b.far.us"]).await;
+    site.set_power("off.far.us", false);
+    site.lists.refuse_names("us");
+    for (filter, label) in [
+        ("", "missed (offline) 1"),
+        ("-I /^[ab]/", "missed (may not match) 1"),
+        ("-C web", "missed (may not match) 1"),
+    ] {
+        let ended = site.run_with_options(&format!("req rpcutil ping --group {filter}")).await;
+        assert_eq!(counts(&ended)[1..], [label], "{filter}: {ended:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_action_that_may_change_nodes_gets_advice_on_except() {
+    let (site, _us) = Site::listed(&["a"]).await;
+    site.set_power("off", false);
+    for (action, has_advice) in
+        [("puppet status", false), ("service status service=a", false), ("puppet enable", true)]
+    {
+        let ended = site.run_with_options(&format!("req {action} --group")).await;
+        assert!(ended.err.contains("Missed in eu: off"), "{ended:?}");
+        assert_eq!(ended.err.contains("--except"), has_advice, "{ended:?}");
+    }
+}
