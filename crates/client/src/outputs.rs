@@ -1,9 +1,12 @@
 //! Finds the value of an output in a reply, for `--group-by` and `--show-if`.
 
+mod last_run;
+
 use std::borrow::Cow;
 
 use serde_json::{Map, Value};
 
+pub(crate) use self::last_run::{LastRun, RESULT};
 use crate::ddl::Action;
 
 /// An output of an action, or a value that is nested in it, such as `summary.resources.failed`.
@@ -14,6 +17,8 @@ pub(crate) struct Output {
     path: String,
     /// The value if a reply lacks the output.
     default: Option<Value>,
+    /// True if the value is not in the reply, but is the result of the Puppet run that it describes.
+    is_run_result: bool,
 }
 
 /// A name that the DDL of an action does not declare.
@@ -28,7 +33,7 @@ pub(crate) struct UnknownOutput {
 impl Output {
     /// Returns the output at this path, whatever a DDL declares.
     pub(crate) fn at(path: &str) -> Self {
-        Self { name: path.to_owned(), path: path.to_owned(), default: None }
+        Self { name: path.to_owned(), path: path.to_owned(), default: None, is_run_result: false }
     }
 
     /// Returns this output under another name.
@@ -38,7 +43,11 @@ impl Output {
 
     /// Returns the output of an action that a user has named. Its case does not matter, because headings
     /// are printed in capitals. If the DDL declares no outputs, every name is accepted.
-    pub(crate) fn of(action: &Action, typed: &str) -> Result<Self, UnknownOutput> {
+    pub(crate) fn of(agent: &str, action: &Action, typed: &str) -> Result<Self, UnknownOutput> {
+        let added = LastRun::is_in_replies(agent, action).then_some(RESULT);
+        if let Some(name) = added.filter(|name| name.eq_ignore_ascii_case(typed)) {
+            return Ok(Self { is_run_result: true, ..Self::at(name) });
+        }
         if action.output.is_empty() {
             return Ok(Self::at(typed));
         }
@@ -53,15 +62,32 @@ impl Output {
         find(str::eq).or_else(|| find(str::eq_ignore_ascii_case)).ok_or_else(|| UnknownOutput {
             action: action.name.clone(),
             name: typed.to_owned(),
-            known: action.output.keys().map(String::as_str).collect::<Vec<_>>().join(", "),
+            known: action
+                .output
+                .keys()
+                .map(String::as_str)
+                .chain(added)
+                .collect::<Vec<_>>()
+                .join(", "),
         })
     }
 
     /// Returns the value in the data of a reply. An absent value is null.
-    pub(crate) fn value<'a>(&'a self, data: &'a Map<String, Value>) -> &'a Value {
+    pub(crate) fn value<'a>(&'a self, data: &'a Map<String, Value>) -> Cow<'a, Value> {
+        if self.is_run_result {
+            return Cow::Owned(LastRun::of("", data).result.into());
+        }
         let in_other_case = || data.iter().find(|(key, _)| key.eq_ignore_ascii_case(&self.path));
         let value = in_object(data, &self.path).or_else(|| Some(in_other_case()?.1));
-        value.or(self.default.as_ref()).unwrap_or(&Value::Null)
+        Cow::Borrowed(value.or(self.default.as_ref()).unwrap_or(&Value::Null))
+    }
+
+    /// Returns the value in the data of a reply as [`text`].
+    pub(crate) fn text<'a>(&'a self, data: &'a Map<String, Value>) -> Cow<'a, str> {
+        match self.value(data) {
+            Cow::Borrowed(value) => text(value),
+            Cow::Owned(value) => text(&value).into_owned().into(),
+        }
     }
 }
 
@@ -107,7 +133,7 @@ mod tests {
     #[test]
     fn dots_reach_nested_values_and_keys_with_dots() {
         let data = json!({"values": {"os.release": {"major": "12"}}, "logs": [{"level": "err"}]});
-        let value = |path| Output::at(path).value(data.as_object().unwrap()).clone();
+        let value = |path| Output::at(path).value(data.as_object().unwrap()).into_owned();
         assert_eq!(value("values.os.release.major"), "12");
         assert_eq!(value("logs.0.level"), "err");
         assert_eq!(value("logs.1.level"), Value::Null);

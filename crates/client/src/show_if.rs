@@ -87,7 +87,7 @@ impl Condition {
             return Err(malformed());
         }
         let test = Test::parse(rest).ok_or_else(malformed)??;
-        let output = Output::of(action, name.trim())?;
+        let output = Output::of(agent, action, name.trim())?;
         let dot = if is_version(agent, &output.name) { Dot::Refused } else { Dot::Decimal };
         Ok(Self { typed: typed.to_owned(), output, test, dot })
     }
@@ -102,7 +102,7 @@ pub(crate) fn tests_output(conditions: &[Condition], name: &str) -> bool {
 pub(crate) fn test<'a>(conditions: &'a [Condition], data: &Map<String, Value>) -> Match<'a> {
     let mut result = Match::Yes;
     for Condition { output, test, dot, .. } in conditions {
-        match test.holds(output.value(data), *dot) {
+        match test.holds(&output.value(data), *dot) {
             Some(true) => {}
             Some(false) => return Match::No,
             None => result = Match::NotANumber(&output.name),
@@ -120,7 +120,7 @@ pub(crate) fn ambiguity<'a>(
     let mut ambiguous = None;
     let (mut as_decimal, mut as_version) = (true, true);
     for condition in conditions {
-        let value = condition.output.value(data);
+        let value = &*condition.output.value(data);
         let holds = condition.test.holds(value, condition.dot)?;
         let would_hold = condition.test.holds(value, Dot::Version).unwrap_or(holds);
         if holds != would_hold {

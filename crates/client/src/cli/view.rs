@@ -55,7 +55,8 @@ impl View {
         agent: &str,
         action: &Action,
     ) -> Result<Self, CommandError> {
-        let output = |name: &str| Output::of(action, name).map_err(|error| error.to_string());
+        let output =
+            |name: &str| Output::of(agent, action, name).map_err(|error| error.to_string());
         let conditions = options.show_if.iter().map(|typed| Condition::parse(typed, agent, action));
         let conditions = conditions.collect::<Result<_, _>>().map_err(|error| {
             CommandError::Option { option: "--show-if", problem: error.to_string() }

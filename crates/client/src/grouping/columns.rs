@@ -7,9 +7,9 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::Hash;
 
-use super::Data;
+use super::{Data, Node};
 use crate::ddl::Action;
-use crate::outputs::{Output, text};
+use crate::outputs::{LastRun, Output, RESULT, text};
 
 /// The outputs that are shown unless they are empty, by agent and action. An empty list means that the
 /// replies contain nothing to compare.
@@ -34,6 +34,8 @@ pub(crate) enum Columns {
     Chosen(Vec<Output>),
     /// The listed outputs that are not empty, and the counted ones that tell further replies apart.
     Described { listed: Vec<Listed>, counted: Vec<Output> },
+    /// The result of the Puppet run that a reply describes, and its detail.
+    LastRun,
     /// Only identical replies share a row. A DDL may declare the names of their outputs.
     Identical { declared: Vec<String> },
 }
@@ -63,13 +65,17 @@ struct Rows {
 impl Columns {
     /// Returns the columns for an action, if the user has chosen none.
     pub(crate) fn of_action(agent: &str, action: &Action) -> Self {
+        if LastRun::is_in_replies(agent, action) {
+            return Self::LastRun;
+        }
         let mut all: BTreeMap<String, Vec<String>> =
             serde_json::from_str(LISTED).expect("the built-in list is valid");
         let listed = all.remove(&format!("{agent} {}", action.name));
         let summaries = action.aggregate.iter().filter(|aggregate| {
             matches!(aggregate.function.as_str(), "summary" | "boolean_summary")
         });
-        let output = |name: &str| Output::of(action, name).unwrap_or_else(|_| Output::at(name));
+        let output =
+            |name: &str| Output::of(agent, action, name).unwrap_or_else(|_| Output::at(name));
         let counted: Vec<_> =
             summaries.filter_map(|summary| summary.args.first()?.as_str()).map(output).collect();
         if listed.is_none() && counted.is_empty() {
@@ -98,10 +104,10 @@ impl Columns {
         if names.len() > 1 { names } else { Vec::new() }
     }
 
-    pub(super) fn divide<'a>(&'a self, replies: &[&'a Data]) -> Division<'a> {
+    pub(super) fn divide<'a>(&'a self, nodes: &[Node<'_>], replies: &[&'a Data]) -> Division<'a> {
         let mut rows =
             Rows { of_reply: vec![0; replies.len()], count: usize::from(!replies.is_empty()) };
-        let values = |output: &'a Output| replies.iter().map(move |data| text(output.value(data)));
+        let values = |output: &'a Output| replies.iter().map(move |data| output.text(data));
         let has_value = |output: &&'a Output| values(output).any(|value| !value.is_empty());
         let mut kept: Vec<&Output> = Vec::new();
         match self {
@@ -127,18 +133,36 @@ impl Columns {
                     kept.extend(listed.iter().map(|it| &it.output).chain(counted).next());
                 }
             }
+            Self::LastRun => return by_last_run(nodes, replies),
             Self::Identical { .. } => {
                 rows.split(replies.iter());
                 return by_keys(rows, replies);
             }
         }
-        let row = |data: &'a Data| kept.iter().map(|output| text(output.value(data))).collect();
+        let row = |data: &'a Data| kept.iter().map(|output| output.text(data)).collect();
         Division {
             columns: kept.iter().map(|output| output.name.clone()).collect(),
             values: rows.firsts(replies).into_iter().map(row).collect(),
             row_of_reply: rows.of_reply,
         }
     }
+}
+
+/// Divides the replies of these nodes by the results of their Puppet runs.
+fn by_last_run<'a>(nodes: &[Node<'_>], replies: &[&Data]) -> Division<'a> {
+    let (mut numbers, mut values) = (HashMap::new(), Vec::<Vec<Cow<'_, str>>>::new());
+    let row_of = |(node, data): (&Node<'_>, &&Data)| {
+        *numbers.entry(LastRun::of(node.name, data)).or_insert_with_key(|run| {
+            values.push(vec![run.result.into(), run.detail.clone().into()]);
+            values.len() - 1
+        })
+    };
+    let row_of_reply = nodes.iter().zip(replies).map(row_of).collect();
+    let mut columns = vec![RESULT.to_owned(), "detail".to_owned()];
+    if numbers.keys().all(|run| run.detail.is_empty()) {
+        columns.pop();
+    }
+    Division { columns, values, row_of_reply }
 }
 
 /// Describes rows of identical replies, with a column for each key.

@@ -45,6 +45,8 @@ pub(super) struct Column {
     pub(super) name: String,
     /// `None` if all its values are printed below their rows.
     pub(super) width: Option<usize>,
+    /// True if its values are the client's own words, which need no quotes.
+    is_own: bool,
 }
 
 #[derive(Debug)]
@@ -127,8 +129,9 @@ impl<'g> Layout<'g> {
 
     /// Returns the text for a value in a column, unless it is printed below its row.
     pub(super) fn cell(&self, index: usize, value: &str) -> Option<String> {
-        let width = self.columns.get(index)?.width.unwrap_or(0);
-        let cell = lines::value_cell(value, width)?;
+        let Column { width, is_own, .. } = self.columns.get(index)?;
+        let cell = if *is_own { lines::cell } else { lines::value_cell };
+        let cell = cell(value, width.unwrap_or(0))?;
         Some(if cell.is_empty() { "-".to_owned() } else { cell })
     }
 
@@ -199,9 +202,12 @@ fn columns(groups: &Groups<'_>, room: usize) -> Vec<Column> {
     while width_together(widths.iter().filter_map(|widths| widths.last().copied())) > room {
         widths.iter_mut().max_by_key(|widths| widths.last().copied()).and_then(BTreeSet::pop_last);
     }
-    let column =
-        |(name, widths): (String, BTreeSet<usize>)| Column { name, width: widths.last().copied() };
-    names.into_iter().zip(widths).map(column).collect()
+    let column = |(index, (name, widths)): (usize, (String, BTreeSet<usize>))| Column {
+        name,
+        width: widths.last().copied(),
+        is_own: groups.has_results && index == 0,
+    };
+    names.into_iter().zip(widths).enumerate().map(column).collect()
 }
 
 /// Returns the widths up to `room` with which a column would show another of its values.

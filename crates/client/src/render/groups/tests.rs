@@ -1,3 +1,4 @@
+mod last_run;
 mod shortening;
 
 use std::collections::BTreeMap;
@@ -98,8 +99,7 @@ fn equal_replies_keep_a_column_and_times_divide_no_row() {
     let form = Form { has_regions: false, ..TERMINAL };
     assert_eq!(
         table("puppet last_run_summary", &entries, form),
-        "FAILED_RESOURCES  CHANGED_RESOURCES  NODES  WHICH (.example.net)\n\
-         0                 0                    120  all\n"
+        "RESULT     NODES  WHICH (.example.net)\nunchanged    120  web[01-40].ap web[01-40].eu web[01-40].us\n"
     );
     assert!(
         table("rpcutil ping", &entries, form)
