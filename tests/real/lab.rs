@@ -38,6 +38,9 @@ async fn demo_prints_the_output_in_the_readme_and_stores_nothing_for_the_user() 
     let shown = text(&run(home.path(), "lab demo").await, 0);
 
     assert_eq!(shown.matches("\n$ antiphon req puppet disable --job freeze-0107\n").count(), 2);
+    let (_, job) = shown.split_once(" --job freeze-0107\n").unwrap();
+    let (unfinished, _) = job.split_once("\n\n-> ").unwrap();
+    assert!(unfinished.lines().count() <= 8, "{unfinished}");
     let readme = std::fs::read_to_string(workspace_root().join("README.md")).unwrap();
     let blocks = readme.split("```console\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let quoted: Vec<_> =

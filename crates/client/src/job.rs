@@ -44,7 +44,7 @@ pub(crate) use inheritance::{Inheritance, Origin, stored_origin};
 pub(crate) use name::JobName;
 pub(crate) use open::{JobSettings, Work};
 use progress::is_askable;
-pub(crate) use progress::{Progress, Search, Standing, UNDONE_MESSAGE};
+pub(crate) use progress::{Progress, Search, Standing};
 pub(crate) use record::NeededList;
 use record::{Label, NODES_MAX, Names, Record};
 use results::Unsaved;
@@ -215,11 +215,15 @@ impl Job {
     }
 
     /// Stores the regions of the nodes that are still open, so that they can be dismissed with their region.
+    /// A job with a name also stores those of the command's other nodes, to report where they are done.
     pub(crate) fn locate<'a>(
         &mut self,
         region_of: impl Fn(&str) -> Option<&'a str>,
     ) -> Result<(), JobError> {
-        let moved = self.progress.in_states(State::is_open).filter_map(|node| {
+        let has_name = self.has_name();
+        let done = self.current.iter();
+        let done = done.filter(|node| has_name && self.progress.state(node) == Some(State::Done));
+        let moved = self.progress.in_states(State::is_open).chain(done).filter_map(|node| {
             let region = region_of(node.as_str())?;
             (self.progress.regions.of(node) != Some(region)).then_some((node, region))
         });

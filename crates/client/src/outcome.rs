@@ -20,7 +20,7 @@ mod verdict;
 
 use antiphon_errors::Exit;
 
-pub(crate) use steps::{end_of_hold, steps, undos};
+pub(crate) use steps::{Detail, end_of_hold, steps, undos};
 pub use verdict::Verdict;
 
 use crate::job::{Job, Kind, Standing, State};

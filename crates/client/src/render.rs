@@ -26,7 +26,7 @@ pub(crate) use json::{Additions, results_document};
 pub use layout::Layout;
 pub(crate) use ping::ping_document;
 pub use ping::{PingAnswer, PingOutcome, ping_json, ping_line, ping_summary};
-pub(crate) use reply::result_blocks;
+pub(crate) use reply::{brief_summaries, result_blocks};
 pub use reply::{Show, replies, senders, summaries};
 pub use style::Style;
 pub(crate) use tasks::TaskReply;

@@ -75,7 +75,11 @@ async fn stopped_playbook_goes_on_only_after_a_retry() {
     set_hook("");
     fleet.expect("jobs retry install", 0).await;
     assert!(
-        fleet.expect(&line, 2).await.err.contains("5 done in eu, us; left: 1 passed in part\n")
+        fleet
+            .expect(&line, 2)
+            .await
+            .err
+            .contains("5 done in eu, us; left: 1 passed only some steps\n")
     );
     fleet.expect("jobs dismiss install --passed", 0).await;
     fleet.expect(&line, 0).await;

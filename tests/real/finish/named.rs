@@ -107,7 +107,9 @@ async fn failed_playbook_is_retried_only_where_it_has_not_succeeded() {
     assert!(fleet.expect(&limited, 64).await.err.contains("without a limit"));
 
     set_hook("test ! -e second && touch second");
-    assert!(fleet.expect(&line, 2).await.err.contains("; left: 1 passed in part, 4 missed"));
+    assert!(
+        fleet.expect(&line, 2).await.err.contains("; left: 1 passed only some steps, 4 missed")
+    );
     fleet.expect("jobs retry install", 0).await;
     set_hook("kill -9 $PPID");
     fleet.user.run_until_killed(&line).await;
@@ -115,7 +117,10 @@ async fn failed_playbook_is_retried_only_where_it_has_not_succeeded() {
     assert!(fleet.expect("jobs retry install --silent", 64).await.err.contains("interrupted run"));
     set_hook("");
     let resumed = fleet.expect("playbook resume --after-crash again", 2).await;
-    assert!(resumed.err.contains("5 done in eu, us; left: 1 passed in part\n"), "{resumed:#?}");
+    assert!(
+        resumed.err.contains("5 done in eu, us; left: 1 passed only some steps\n"),
+        "{resumed:#?}"
+    );
     fleet.assert_each_ran_once("install");
 
     fleet.expect("jobs retry install n2.eu.example.net", 0).await;

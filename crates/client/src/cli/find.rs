@@ -96,7 +96,7 @@ impl FindArgs {
             found
         } else {
             if !self.connect.federations.is_empty() {
-                console.warn("no node is asked, so the list may have nodes outside --federations; use --dm broadcast");
+                console.warn("no discovery is sent, so the list may have nodes outside --federations; use --dm broadcast");
             }
             let allowed =
                 [profile.allow_missing_regions, environment.allow_missing_regions.clone()];

@@ -206,7 +206,8 @@ pub(super) fn leave_out(
     let awaited = job.progress().in_states(State::is_waiting).filter(|_| job.is_named());
     let askable: Vec<_> = remaining.iter().chain(awaited).cloned().collect();
     let unmatched = check_entries(open, &left_out, &askable)?;
-    Ok(LeftOut { nodes: left_out, remaining: remaining.len(), unmatched })
+    let has_history = open.job.has_history();
+    Ok(LeftOut { nodes: left_out, remaining: remaining.len(), unmatched, has_history })
 }
 
 /// Checks that no entry of the user's lists, in this command or an earlier one, nearly matches a node
@@ -242,18 +243,20 @@ pub(super) struct LeftOut {
     remaining: usize,
     /// The first entries of the user's lists that match no node.
     unmatched: String,
+    /// True if earlier runs have worked on the job, so that some of the nodes may be done.
+    has_history: bool,
 }
 
 impl LeftOut {
-    /// Prints the effect, if the command has an option that leaves out nodes.
+    /// Prints the effect, if the command has `--except`. With only `--job`, the closing lines show it.
     pub(super) fn report(&self, session: &mut Session<'_>) {
-        let has_effect = |option: &&str| *option == EXCEPT || !self.nodes.is_empty();
-        let Some(option) = given_option(session.client).filter(has_effect) else { return };
-        if self.nodes.is_empty() && self.remaining == 0 {
+        let has_except = session.client.job_settings.iter().any(|it| !it.except.is_empty());
+        if !has_except || (self.nodes.is_empty() && self.remaining == 0) {
             return;
         }
         let all = human::count((self.nodes.len() + self.remaining) as u64, "node");
-        let mut text = format!("{option} leaves out {} of {all}", self.nodes.len());
+        let effect = if self.has_history { "This run skips" } else { "--except leaves out" };
+        let mut text = format!("{effect} {} of {all}", self.nodes.len());
         if self.remaining == 0 {
             text.push_str("; no node is left to ask");
         }
@@ -289,13 +292,19 @@ pub(super) async fn begin(
     // A command without a name may end before it needs the gateways, so it does not wait for them here.
     let has_local = job.is_named() && nodes.iter().any(|node| client.is_local(node.as_str()));
     let mut own = if has_local { region::of_gateways(client).await } else { None };
-    // If no later search learns the name, the line with the regions must still not omit these nodes.
+    // If no later search learns the name, the job's regions must still not omit these nodes.
     if has_local && job.progress().scope.is_empty() && !job.progress().is_blind {
         own.get_or_insert_with(|| region::LOCAL.to_owned());
     }
     let regions = nodes.iter().filter_map(|node| client.region(node.as_str()));
     job.cover(regions.chain(own.as_deref()).collect())?;
-    Ok(job.begin(nodes, acting)?)
+    job.begin(nodes, acting)?;
+    // If the command is killed, no later one learns the regions of the nodes that are done by then.
+    if job.is_named() {
+        let own = |node: &str| own.as_deref().filter(|_| client.is_local(node));
+        job.locate(|node| client.region(node).or(own(node)))?;
+    }
+    Ok(())
 }
 
 /// Stores an unnamed job before its first batch. A failure is ignored, because commands must work with

@@ -36,8 +36,12 @@ pub(super) async fn call_with_bar_on(
         Progress::Trouble(trouble) => console.warn(trouble),
     })
     .await;
-    // Leaves the last state of the bar on the screen.
-    bar.abandon();
+    // The last state of the bar stays on the screen, unless the closing lines of a job replace it.
+    if client.job.is_named() {
+        bar.finish_and_clear();
+    } else {
+        bar.abandon();
+    }
     Ok(results?)
 }
 

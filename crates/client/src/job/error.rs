@@ -53,7 +53,7 @@ pub enum JobError {
     },
     /// The job is too old to be continued.
     #[error(
-        "job {name} expired at {at}, so no node is asked; a job with another name would make all nodes act again"
+        "job {name} expired at {at}, so nothing was sent; under a new name, all nodes would run the action again"
     )]
     Expired {
         /// The name of the job.

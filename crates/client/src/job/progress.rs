@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use antiphon_wire::Identity;
 
 pub(crate) use search::Search;
-pub(crate) use upgrade::UNDONE_MESSAGE;
 
 use super::inheritance::Inheritance;
 use super::labels::Labels;
@@ -36,7 +35,7 @@ pub(crate) struct Progress {
     pub(crate) tasks: Labels,
     /// The starts of the silent and running nodes whose work `--wait` follows.
     pub(super) starts: BTreeMap<Identity, Start>,
-    /// The regions of nodes that are not done, as far as they are known.
+    /// The regions of nodes, as far as they are known.
     pub(crate) regions: Labels,
     pub(crate) scope: Scope,
     /// The regions that the job has reached. Limit: those that gateways report.

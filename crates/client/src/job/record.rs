@@ -61,7 +61,7 @@ pub(super) enum Record {
         start: Start,
         nodes: Names,
     },
-    /// The region of nodes that are not done.
+    /// The region of nodes.
     Located(Label),
     /// The regions whose gap has changed, with `None` for one whose nodes are now fixed. The first such
     /// record also fixes the nodes of all regions that it does not name.

@@ -1,5 +1,6 @@
 //! The state of a job in documents and messages.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use antiphon_output::human;
@@ -13,8 +14,8 @@ use crate::text::some_nodes;
 
 /// The maximum number of open regions to name, because a hub may have a thousand sites.
 const OPEN_NAMED: usize = 20;
-/// The maximum number of covered regions to name. Beyond it, a line has their number.
-const COVERED_NAMED: usize = 10;
+/// The maximum number of regions with done nodes to name. Beyond it, a line has their number.
+const DONE_NAMED: usize = 10;
 
 /// The state of a stored job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -60,6 +61,9 @@ pub struct JobSummary {
     /// The number of the done nodes that have a step left to undo.
     #[serde(skip)]
     done_but_not_undone: usize,
+    /// The regions that have done nodes. Empty if the region of one of these nodes is not known.
+    #[serde(skip)]
+    done_regions: Vec<String>,
     /// True if a program or a webhook is left to undo.
     #[serde(skip)]
     has_local_undo: bool,
@@ -91,7 +95,10 @@ impl JobSummary {
             }
         };
         let finished = progress.is_finished();
+        let done_regions: Option<BTreeSet<_>> =
+            progress.in_state(State::Done).map(|node| progress.regions.of(node)).collect();
         Self {
+            done_regions: done_regions.into_iter().flatten().map(str::to_owned).collect(),
             name: file.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
             file: file.to_string_lossy().into_owned(),
             finished,
@@ -112,9 +119,9 @@ impl JobSummary {
 
     /// Returns what the job has achieved, for people: `12 done in ap, eu, us`.
     pub(crate) fn done(&self) -> String {
-        let regions = match self.covered_regions.len() {
+        let regions = match self.done_regions.len() {
             0 => String::new(),
-            1..=COVERED_NAMED => format!(" in {}", self.covered_regions.join(", ")),
+            1..=DONE_NAMED => format!(" in {}", self.done_regions.join(", ")),
             count => format!(" in {count} regions"),
         };
         format!("{} done{regions}", self.counts.done)
@@ -136,7 +143,7 @@ impl JobSummary {
             (failed - self.undone, "failed"),
             (self.undone, "undone"),
             (self.done_but_not_undone, "with a step to undo"),
-            (self.passed, "passed in part"),
+            (self.passed, "passed only some steps"),
             (silent, "silent"),
             (running, "running"),
             (missed - self.may_not_match, "missed"),
@@ -145,7 +152,7 @@ impl JobSummary {
         let counts = counts.into_iter().filter(|(count, _)| *count > 0);
         let mut parts: Vec<_> = counts.map(|(count, state)| format!("{count} {state}")).collect();
         match &self.regions {
-            None => parts.push("no complete search".to_owned()),
+            None => parts.push("any nodes that the discovery has missed".to_owned()),
             Some(regions) if regions.is_empty() => {}
             Some(regions) => {
                 parts.push(some_nodes(regions.iter().map(|it| it.reason.as_str()), OPEN_NAMED));
@@ -163,9 +170,9 @@ impl OpenRegion {
     fn new(region: &str, gap: Gap) -> Self {
         let reason = match gap {
             Gap::Unreached => format!("{region} not reached"),
-            Gap::Unnamed(0) => format!("perhaps nodes in {region}"),
+            Gap::Unnamed(0) => format!("any nodes in {region} that the discovery has missed"),
             Gap::Unnamed(count) => format!("{} in {region}", human::count(count, "unnamed node")),
-            Gap::Unlisted => format!("{region} without a list"),
+            Gap::Unlisted => format!("{region} has no node list"),
             Gap::Unexpected => format!("{region} no longer expected"),
         };
         Self {

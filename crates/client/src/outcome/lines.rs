@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use antiphon_output::{human, quoted};
 use antiphon_wire::Identity;
 
-use super::steps::{hold_of, steps, undos};
+use super::steps::{Detail, hold_of, steps, undos};
 use super::{Ending, JobRun, JobUse, Offer};
-use crate::job::{Job, State, date};
+use crate::job::{Job, Scope, State, date};
 use crate::missed::UNKNOWN_REGION;
 use crate::shortfall::Shortfall;
 use crate::text::some_nodes;
@@ -18,8 +18,6 @@ const NAMED: usize = 100;
 const NAMED_WITH_MESSAGE: usize = 10;
 /// The maximum number of messages for one state. `antiphon jobs show` has all.
 const MESSAGES_SHOWN: usize = 10;
-/// The advice about missing regions that holds with and without a job.
-const ASK_OPERATOR: &str = "If regions stay missing, send the warning to an operator";
 
 /// Returns the closing lines of a command.
 pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
@@ -39,15 +37,12 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
             lines.extend(silent_nodes(run.job));
             lines.extend(open_nodes(run.job, ending));
             if run.job.is_named() {
-                // `--allow-missing-regions` would change the exit code, but not finish the job.
-                let lacks_region = ending.shortfall.regions_to_allow().is_some();
-                lines.extend(lacks_region.then(|| format!("{ASK_OPERATOR}.")));
                 lines.extend(ending.shortfall.missed.lines());
-                lines.extend(standing(run.job));
+                lines.extend(standing(run.job, ending));
             } else {
                 lines.extend(gaps(ending));
                 if ending.continues_troubled_job() {
-                    lines.extend(standing(run.job));
+                    lines.extend(standing(run.job, ending));
                 } else {
                     lines.extend(reminders(run.job));
                     lines.extend(reason_to_stop(run.job, ending));
@@ -113,7 +108,10 @@ fn shows_missed_nodes(ending: &Ending<'_>) -> bool {
 /// Returns the steps for the warnings about missing regions, if these make the command fail.
 fn advice_on_regions(ending: &Ending<'_>) -> Option<String> {
     let regions = ending.shortfall.regions_to_allow()?;
-    Some(format!("{ASK_OPERATOR}, or accept it with --allow-missing-regions {}", quoted(&regions)))
+    Some(format!(
+        "If regions stay missing, send the warning to an operator, or accept it with --allow-missing-regions {}",
+        quoted(&regions)
+    ))
 }
 
 /// Names the nodes that stayed silent in earlier commands.
@@ -137,8 +135,9 @@ fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
         lines.extend(messages(job, state));
     }
     lines.extend(names(job.earlier(State::Undone)).map(|nodes| {
-        format!("These nodes have not failed, but the playbook has undone their steps: {nodes}")
+        format!("These nodes have not failed, but the playbook ended early and undid some of their steps: {nodes}")
     }));
+    lines.extend(messages(job, State::Undone));
     let is_shown = job.is_named() || shows_missed_nodes(ending);
     let shown: BTreeSet<_> = ending.shortfall.missed.names().filter(|_| is_shown).collect();
     let waiting = |state| job.progress().in_state(state);
@@ -167,8 +166,8 @@ fn messages(job: &Job, state: State) -> impl Iterator<Item = String> {
     lines.take(MESSAGES_SHOWN)
 }
 
-/// Returns what is left of a named job, and how to go on.
-fn standing(job: &Job) -> Vec<String> {
+/// Returns what is left of a named job, and how to continue.
+fn standing(job: &Job, ending: &Ending<'_>) -> Vec<String> {
     let Some(summary) = job.summary() else { return Vec::new() };
     let (name, done) = (&summary.name, summary.done());
     let mut lines = Vec::new();
@@ -184,11 +183,25 @@ fn standing(job: &Job) -> Vec<String> {
         return lines;
     }
     lines.push(format!("Job {name} is not finished: {done}; left: {}", summary.left()));
-    lines.push(format!("  To see its nodes: antiphon jobs show {name}"));
     lines.extend(reason_to_stop_at(job).map(|reason| format!("  {reason}")));
-    let steps = steps(name, job.progress(), wait_or_widen(job));
+    let steps = steps(name, job.progress(), wait_or_widen(job), Detail::Required);
     lines.extend(steps.iter().map(|step| format!("  {step}")));
+    lines.push(format!("  {}: antiphon jobs show {name}", purpose_of_details(job, ending)));
     lines
+}
+
+/// Returns the reason to run `antiphon jobs show`, which has the steps that a run does not print.
+fn purpose_of_details(job: &Job, ending: &Ending<'_>) -> &'static str {
+    let progress = job.progress();
+    let has_open_region = matches!(&progress.scope, Scope::Regions(open) if !open.is_empty());
+    // This does not offer `--allow-missing-regions`, which changes the exit code but finishes no job.
+    if job.is_named() && ending.shortfall.regions_to_allow().is_some() {
+        "If a region stays unreachable, tell an operator. To see what is left, and how to finish without it"
+    } else if progress.count(State::is_waiting) > 0 || has_open_region {
+        "To see what is left, and how to finish without it"
+    } else {
+        "To see its nodes"
+    }
 }
 
 /// Returns a warning for each run that has steps left to undo.
@@ -205,9 +218,7 @@ fn wait_or_widen(job: &Job) -> Option<&'static str> {
     } else if job.is_at_limit() && (waits_for_new_nodes || !progress.scope.is_empty()) {
         Some("The job has reached its --limit. To continue, raise the limit or remove it.")
     } else {
-        Some(
-            "Run this command again later. Nodes that have already run the action will not repeat it.",
-        )
+        Some("Rerun this command later. Nodes that have already run the action will not repeat it.")
     }
 }
 

@@ -17,8 +17,22 @@ const RUNS_MAX: usize = 10;
 /// The maximum number of nodes to name in a step.
 const NAMED: usize = 10;
 
+/// The steps that a screen has room for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Detail {
+    /// Only the steps without which the job cannot finish.
+    Required,
+    /// Also the steps that give up on nodes and regions that a later run may still reach.
+    All,
+}
+
 /// Returns a line for each step. `wait` is the line for nodes and regions that a later run can reach.
-pub(crate) fn steps(name: &str, progress: &Progress, wait: Option<&str>) -> Vec<String> {
+pub(crate) fn steps(
+    name: &str,
+    progress: &Progress,
+    wait: Option<&str>,
+    detail: Detail,
+) -> Vec<String> {
     let mut lines = undos(progress);
     if progress.is_finished() {
         return lines;
@@ -30,14 +44,14 @@ pub(crate) fn steps(name: &str, progress: &Progress, wait: Option<&str>) -> Vec<
             .push(format!("A run was interrupted. To continue it: antiphon playbook resume {run}"));
         return lines;
     }
+    lines.extend(wait.filter(|_| progress.hold.is_none() && can_wait(progress)).map(str::to_owned));
     lines.extend(for_failed_tasks(progress));
     lines.extend(for_failed_nodes(name, progress));
     lines.extend(for_other_asked_nodes(name, progress));
-    lines.extend(for_regions(name, progress));
-    if progress.count(State::is_waiting) > 0 {
-        lines.push(format!("To go on without a missed node: antiphon jobs dismiss {name} NODE"));
+    lines.extend(for_regions(name, progress, detail));
+    if detail == Detail::All && progress.count(State::is_waiting) > 0 {
+        lines.push(format!("To continue without a missed node: antiphon jobs dismiss {name} NODE"));
     }
-    lines.extend(wait.filter(|_| progress.hold.is_none() && can_wait(progress)).map(str::to_owned));
     lines
 }
 
@@ -97,8 +111,8 @@ fn for_failed_nodes(name: &str, progress: &Progress) -> Vec<String> {
         (format!("antiphon jobs retry {name}"), format!("antiphon jobs dismiss {name}"));
     if !has(progress, State::Undone) {
         return vec![
-            format!("To ask the failed nodes once more: {retry}"),
-            format!("To go on without them: {dismiss} --failed"),
+            format!("To let the next run try the failed nodes again: {retry}"),
+            format!("To continue without them: {dismiss} --failed"),
         ];
     }
     let mut lines = Vec::new();
@@ -125,23 +139,24 @@ fn for_other_asked_nodes(name: &str, progress: &Progress) -> Vec<String> {
         (format!("antiphon jobs retry {name}"), format!("antiphon jobs dismiss {name}"));
     let mut lines = Vec::new();
     if progress.done_but_not_undone() > 0 {
-        lines.push(format!("To leave out a node whose steps stay not undone: {dismiss} NODE"));
+        lines.push(format!("To leave out a node without undoing its steps: {dismiss} NODE"));
     }
     if has(progress, State::Passed) {
         lines.push(format!("To run all steps again on a node that has passed: {retry} NODE"));
-        lines.push(format!("To leave those that have passed as they are: {dismiss} --passed"));
+        lines.push(format!("To leave the nodes that have passed as they are: {dismiss} --passed"));
     }
     if has(progress, State::Silent) {
         // That option also takes the running nodes.
         let nodes = if has(progress, State::Running) { "silent and the running" } else { "silent" };
         lines.push(format!(
-            "To ask the {nodes} nodes once more, although they may have acted: {retry} --silent"
+            "To let the next run try the {nodes} nodes again, although they may have run the action: {retry} --silent"
         ));
         let nodes = if has(progress, State::Running) { "the silent nodes" } else { "them" };
-        lines.push(format!("To go on without {nodes}: {dismiss} --silent"));
+        lines.push(format!("To continue without {nodes}: {dismiss} --silent"));
     }
     if has(progress, State::Running) {
-        lines.push(format!("To go on without the results of running tasks: {dismiss} --running"));
+        lines
+            .push(format!("To continue without the results of running tasks: {dismiss} --running"));
     }
     lines
 }
@@ -150,22 +165,26 @@ fn has(progress: &Progress, wanted: State) -> bool {
     progress.count(|state| state == wanted) > 0
 }
 
-fn for_regions(name: &str, progress: &Progress) -> Vec<String> {
+fn for_regions(name: &str, progress: &Progress, detail: Detail) -> Vec<String> {
     let Scope::Regions(open) = &progress.scope else { return Vec::new() };
     // Regions for which waiting does not help come first, so that the limit hides none of them.
     let (gone, others): (Vec<_>, Vec<_>) =
         open.iter().partition(|(_, gap)| **gap == Gap::Unexpected);
+    let others =
+        others.into_iter().filter(|(_, gap)| detail == Detail::All || **gap == Gap::Unlisted);
     let step = |(region, gap): (&String, &Gap)| {
         let dismiss = format!("antiphon jobs dismiss {name} --region {}", quoted(region));
         match gap {
             Gap::Unexpected => {
-                format!("Region {region} is no longer expected. To go on without it: {dismiss}")
+                format!("Region {region} is no longer expected. To continue without it: {dismiss}")
             }
             Gap::Unlisted => {
-                format!("Region {region} has no list of its nodes. To accept that, omit --strict.")
+                format!(
+                    "Region {region} has no node list. To finish the job without one, omit --strict."
+                )
             }
             Gap::Unreached | Gap::Unnamed(_) => {
-                format!("To go on without region {region}: {dismiss}")
+                format!("To continue without region {region}: {dismiss}")
             }
         }
     };

@@ -153,6 +153,22 @@ fn text(value: &Value, prefix: usize, layout: Layout) -> String {
     }
 }
 
+/// Formats each summary on one line if none has several entries, and otherwise like [`summaries`].
+pub(crate) fn brief_summaries(results: &Results, action: &Action, layout: Layout) -> String {
+    let mut out = String::new();
+    for (output, summary) in summarise(action, &results.replies) {
+        match summary.lines().as_slice() {
+            [] => {}
+            [line] if !line.contains('\n') => {
+                let title = format!("Summary of {}:", action.heading(&output));
+                out.push_str(&format!("{} {}\n", layout.style.bright(&title), line.trim()));
+            }
+            [_, ..] => return summaries(results, action, layout),
+        }
+    }
+    out
+}
+
 /// Formats a block for each summary, sorted by the names of the outputs.
 pub fn summaries(results: &Results, action: &Action, layout: impl Into<Layout>) -> String {
     let layout: Layout = layout.into();

@@ -40,20 +40,17 @@ pub(super) async fn open(
     Ok(job)
 }
 
-fn greeting(job: &Job, name: &JobName) -> Vec<String> {
-    let Some(definition) = job.definition() else { return Vec::new() };
+fn greeting(job: &Job, name: &JobName) -> Option<String> {
+    let definition = job.definition()?;
     if job.kind() == (Kind::Named { is_new: true }) {
-        return vec![
-            format!("Created job {name}, which expires at {}", date(definition.expires_ms())),
-            format!(
-                "  It is stored for the account {} on this machine. Anywhere else, this command would run the action again.",
-                definition.user.account
-            ),
-        ];
+        let (expiry, account) = (date(definition.expires_ms()), &definition.user.account);
+        return Some(format!(
+            "Created job {name}, which expires at {expiry}. Rerun it only as {account} on this machine, or nodes will repeat the action."
+        ));
     }
     let age = human::span(Duration::from_millis(now_ms().saturating_sub(definition.begun_ms)));
     let (user, begun) = (definition.user.describe(), date(definition.begun_ms));
-    vec![format!("Continuing job {name}, which {user} started at {begun}, {age} ago")]
+    Some(format!("Continuing job {name}, which {user} started at {begun}, {age} ago"))
 }
 
 /// Returns true if a gateway answers on the client's broker.

@@ -28,7 +28,7 @@ pub struct DismissArgs {
     /// All failed nodes, but not the undone ones
     #[arg(long, group = "what")]
     pub failed: bool,
-    /// All nodes whose steps were only undone
+    /// All undone nodes, on which a playbook ended early although they did not fail
     #[arg(long, group = "what")]
     pub undone: bool,
     /// All nodes that completed only part of a playbook

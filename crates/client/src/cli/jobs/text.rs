@@ -8,7 +8,7 @@ use antiphon_output::{human, quoted, render};
 
 use super::document::ListedJob;
 use crate::job::{Progress, Reason, State};
-use crate::outcome::steps;
+use crate::outcome::{Detail, steps};
 use crate::render::Layout;
 use crate::text::clean;
 
@@ -22,7 +22,7 @@ const HEADINGS: [(State, &str); 12] = [
     (State::Absent, "missed, may not match"),
     (State::Missed, "missed"),
     (State::Running, "running"),
-    (State::Passed, "passed the steps that they got"),
+    (State::Passed, "passed only some steps"),
     (State::Undone, "undone"),
     (State::Silent, "silent"),
     (State::Failed, "failed"),
@@ -116,7 +116,7 @@ fn left(job: &ListedJob) -> String {
     } else if job.summary.held_by.is_some() {
         format!("{left} (held)")
     } else if job.summary.without_gateway {
-        format!("{left} (no gateway has answered)")
+        format!("{left} (no gateway replied)")
     } else {
         left
     }
@@ -129,7 +129,9 @@ fn in_progress(job: &ListedJob, running: Option<&str>) -> Option<Vec<String>> {
         return Some(vec![
             format!("Run {run} is in progress{process}. Its nodes count as silent until it ends."),
             format!("To see its progress: antiphon playbook show {run}"),
-            format!("To stop it, which undoes its completed steps: antiphon playbook stop {run}"),
+            format!(
+                "To stop it, and run the undo of each completed step: antiphon playbook stop {run}"
+            ),
         ]);
     }
     (job.locked_by.is_some() && !job.summary.finished).then(|| {
@@ -147,10 +149,14 @@ fn next_steps(job: &ListedJob, progress: &Progress) -> Vec<String> {
     } else {
         format!("--job {}", summary.name)
     };
-    let wait = format!("To go on later, and ask no node twice, run its command with {option}");
-    let mut lines = steps(&summary.name, progress, Some(&wait));
+    let wait = format!(
+        "To reach the remaining nodes, without repeating the action on the others, run its command with {option}"
+    );
+    let mut lines = steps(&summary.name, progress, Some(&wait), Detail::All);
     if summary.without_gateway {
-        lines.push("No gateway has answered its search, so it may lack regions.".to_owned());
+        lines.push(
+            "No gateway replied to its discovery, so it may have missed whole regions.".to_owned(),
+        );
     }
     lines
 }

@@ -8,7 +8,7 @@ use crate::cli::{CommandError, Verdict};
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LinkError {
-    #[error("cannot find Choria's program: PATH has no choria other than Antiphon's link")]
+    #[error("cannot find Choria's program: PATH has no choria other than Antiphon's wrapper")]
     NoProgram,
     #[error("cannot run {}", program.display())]
     Exec { program: PathBuf, source: io::Error },

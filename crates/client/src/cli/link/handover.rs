@@ -167,13 +167,13 @@ fn nodes_for(request: &Path) -> Result<Vec<String>, String> {
         Ok((selection, Handover::unpack(&options.unwrap_or_default())?))
     };
     let (wanted, handover) = read().map_err(|error| {
-        format!("antiphon: cannot read the nodes of the link named choria: {error}")
+        format!("antiphon: cannot read the nodes from the choria wrapper: {error}")
     })?;
     let Some(difference) = wanted.difference_from(&handover.selection) else {
         return Ok(handover.nodes);
     };
     let message = message_line(&format!(
-        "antiphon: {} looks for other nodes than the link has found, so no action was sent: {difference}; \
+        "antiphon: {} looks for other nodes than the choria wrapper has found, so no action was sent: {difference}; \
          if a script adds options, give them in the command too",
         handover.program
     ));
@@ -195,7 +195,7 @@ impl Handover {
         let text: String = parts.map(String::as_str).collect();
         if text.is_empty() {
             return Err(io::Error::other(
-                "only that link can use Antiphon as an external discovery",
+                "only the choria wrapper can use Antiphon as an external discovery",
             ));
         }
         let packed = BASE64URL_NOPAD.decode(text.as_bytes()).map_err(io::Error::other)?;

@@ -182,7 +182,7 @@ impl StopArgs {
         }
         folder.ask_to_stop("stopped by antiphon playbook stop")?;
         console.say(&format!(
-            "{run} is stopping: it waits for the current step, then undoes the completed steps. Tasks that run on nodes continue"
+            "{run} is stopping: it waits for the current step, then runs the undo of each completed step. Tasks that run on nodes continue"
         ));
         Ok(Exit::Good)
     }

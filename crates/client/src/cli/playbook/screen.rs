@@ -52,7 +52,7 @@ impl Screen {
         self.begun_ms = begun.at_ms;
         let nodes = begun.setup.fleet.regions.len();
         self.line(&format!(
-            "run {}, {nodes} nodes; Ctrl-C stops it and undoes the completed steps",
+            "run {}, {nodes} nodes; Ctrl-C stops it, and runs the undo of each completed step",
             self.run
         ));
     }
@@ -115,9 +115,9 @@ impl Watcher for Screen {
         let run = &self.run;
         self.line(&format!(
             "{reason}; waiting for the current step.\n\
-             Then the completed steps are undone. Tasks that run on nodes continue.\n\
+             Then the undo of each completed step runs. Tasks that run on nodes continue.\n\
              Another Ctrl-C exits immediately. After that:\n  \
-               antiphon playbook undo {run}    undoes the completed steps\n  \
+               antiphon playbook undo {run}    runs the undo of each completed step\n  \
                antiphon playbook resume {run}  continues the run"
         ));
     }

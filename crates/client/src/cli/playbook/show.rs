@@ -175,7 +175,7 @@ fn summary(text: &mut String, report: &Report) {
     }
     if !report.skipped.is_empty() {
         let nodes = some_nodes(report.skipped.iter().map(|node| &**node), NAMED);
-        writeln!(text, "  skipped, no answer at the start: {nodes}").ok();
+        writeln!(text, "  skipped, no reply at the start: {nodes}").ok();
     }
     if let Some(line) = crate::away_line(report.away_regions.iter().map(|site| &site.region)) {
         writeln!(text, "  {line}").ok();
@@ -195,10 +195,14 @@ fn summary(text: &mut String, report: &Report) {
             let open = report.unanswered();
             if !open.is_empty() {
                 let nodes = some_nodes(open.into_iter().map(|node| &**node), NAMED);
-                writeln!(text, "  asked, but no answer recorded: {nodes}").ok();
+                writeln!(text, "  sent the request, but no reply recorded: {nodes}").ok();
             }
             writeln!(text, "  to continue: antiphon playbook resume {run}").ok();
-            writeln!(text, "  to undo the completed steps: antiphon playbook undo {run}").ok();
+            writeln!(
+                text,
+                "  to run the undo of each completed step: antiphon playbook undo {run}"
+            )
+            .ok();
         }
         State::Running => {
             writeln!(text, "  to stop it: antiphon playbook stop {run}").ok();

@@ -89,11 +89,16 @@ impl ReqArgs {
             let show = if is_selected { Show::All } else { self.show() };
             let blocks = if gathered.is_followed { render::result_blocks } else { render::replies };
             let mut text = blocks(results, action, show, self.verbose, session.layout());
-            text.push_str(&render::summaries(results, action, session.layout()));
-            text.push('\n');
-            let footer = if self.verbose { render::verbose_footer } else { render::footer };
-            text.push_str(&footer(&results.stats, style));
-            text.push_str(&found.reach.shortfall.missing().footer());
+            if self.is_brief(session.client) {
+                text.push_str(&render::brief_summaries(results, action, session.layout()));
+                text.push_str(&render::footer(&results.stats, style));
+            } else {
+                text.push_str(&render::summaries(results, action, session.layout()));
+                text.push('\n');
+                let footer = if self.verbose { render::verbose_footer } else { render::footer };
+                text.push_str(&footer(&results.stats, style));
+                text.push_str(&found.reach.shortfall.missing().footer());
+            }
             view.print_blocks(&text, &fleet, session).await?;
         }
         Ok(verdict)

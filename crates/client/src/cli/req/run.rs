@@ -61,7 +61,7 @@ struct RequestSteps<'a> {
 impl Steps for RequestSteps<'_> {
     async fn find(&self, way: Way, session: &mut Session<'_>) -> Result<Chosen, CommandError> {
         let found = self.args.discovery.follow(way, &self.plan.wanted, session).await?;
-        if !self.args.is_terse() {
+        if !self.args.is_terse() && !self.args.is_brief(session.client) {
             let (method, count) = (&found.method, found.nodes.len());
             session
                 .console
@@ -319,6 +319,11 @@ impl ReqArgs {
     pub(super) fn reply_timeout(&self, plan: &Plan, client: &Client) -> Duration {
         let listen = self.discovery.discovery_timeout.unwrap_or(client.config.discovery_timeout);
         self.timeout.unwrap_or(listen.saturating_add(plan.ddl.timeout()))
+    }
+
+    /// Returns true if the output omits what the closing lines of a named job repeat.
+    pub(super) fn is_brief(&self, client: &Client) -> bool {
+        !self.verbose && job::given_option(client) == Some(job::JOB)
     }
 
     /// Returns true if the output is meant for programs only.

@@ -120,12 +120,14 @@ impl ListText {
         };
         let steps = match self.syntax() {
             Syntax::Table => {
-                "list that node, or give the column the header hostname; to let it act, remove that column"
+                "list that node, or give the column the header hostname; to run the action there, remove that column"
             }
-            Syntax::Documents => "list that node; to let it act, remove that key or value",
+            Syntax::Documents => {
+                "list that node; to run the action there, remove that key or value"
+            }
         };
         format!(
-            "line {line}, column {column}{label} {name} would not be left out; to spare it, {steps}"
+            "line {line}, column {column}{label} {name} would not be left out; to exclude it, {steps}"
         )
     }
 }

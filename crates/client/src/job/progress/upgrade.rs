@@ -6,9 +6,8 @@ use super::Progress;
 use crate::job::header::Header;
 use crate::job::state::State;
 
-/// The message of a node whose steps a playbook has only undone.
-pub(crate) const UNDONE_MESSAGE: &str =
-    "its steps were undone, because the run has failed or was stopped";
+/// The message that 0.7.0 has stored for a node whose steps a playbook has only undone.
+const UNDONE_MESSAGE: &str = "its steps were undone, because the run has failed or was stopped";
 /// The message of a node that has refused to report the state of its task.
 const OTHER_CALLER_MESSAGE: &str = "the task was started by another caller";
 

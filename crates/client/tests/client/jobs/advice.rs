@@ -15,7 +15,7 @@ const NODES: [&str; 4] = ["a", "b", "c", "d.far.us"];
 const REQUEST: &str = "req puppet disable --job x";
 /// The keys of `jobs show -j`. An undone node is also listed as failed, so that key comes first.
 const STATES: [&str; 6] = ["undone", "failed", "passed", "silent", "running", "missed"];
-const WORDS_FOR_REPEATING: [&str; 3] = ["once more", "again", "repeat"];
+const WORDS_FOR_REPEATING: [&str; 2] = ["again", "repeat"];
 const WORDS_FOR_LEAVING_OUT: [&str; 2] = ["without", "leave"];
 
 /// A state in which a job can stop.
@@ -102,7 +102,8 @@ impl Stopped {
             ended = site.run(&line, &[]).await;
         }
         assert!(ended.err.contains("Job x is not finished"), "{stop:?}: {ended:#?}");
-        Self { site, us, line, messages: ended.err, may_repeat: BTreeSet::new() }
+        let messages = with_details(&site, ended.err).await;
+        Self { site, us, line, messages, may_repeat: BTreeSet::new() }
     }
 
     /// Repairs the fleet, and lets the requests of earlier runs expire.
@@ -154,9 +155,19 @@ impl Stopped {
             assert!(!was_dropped || says(&WORDS_FOR_LEAVING_OUT), "{node} is left out: {step}");
         }
         let code = ended.code();
-        self.messages = ended.err;
+        self.messages = with_details(&self.site, ended.err).await;
         code
     }
+}
+
+/// Adds the steps that a run leaves to `jobs show`.
+async fn with_details(site: &Site, mut messages: String) -> String {
+    for line in site.jobs("show x").await.out.lines() {
+        if line.contains(": antiphon ") && !messages.contains(line) {
+            messages.push_str(&format!("  {line}\n"));
+        }
+    }
+    messages
 }
 
 fn has(nodes: &Value, state: &str, node: &str) -> bool {
@@ -234,6 +245,34 @@ async fn steps_for_a_failed_playbook_do_what_they_say() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn unfinished_job_has_a_short_screen_and_leaves_dismissals_to_its_details() {
+    let (site, us) = Site::of_machines(&["a", "b"]).await;
+    us.set(Us::Lost);
+    site.set_power("b", false);
+
+    let ended = site.run(REQUEST, &[]).await;
+
+    assert_ends(&ended, 2, "Job x is not finished: 1 done in eu; left: 1 missed, us not reached");
+    assert!(ended.out.lines().count() + ended.err.lines().count() <= 8, "{ended:#?}");
+    assert!(ended.err.ends_with("finish without it: antiphon jobs show x\n"), "{ended:#?}");
+    let details = site.jobs("show x").await.out;
+    assert!(details.contains("dismiss x --region us") && details.contains("dismiss x NODE"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn result_names_only_the_regions_that_have_done_nodes() {
+    let (site, _) = Site::of_machines(&["a", "d.far.us"]).await;
+    site.set_power("d.far.us", false);
+    assert_ends(&site.run(REQUEST, &[]).await, 1, ": 1 done in eu; left: ");
+
+    site.set_power("d.far.us", true);
+    let last = site.run(REQUEST, &[]).await;
+
+    assert_ends(&last, 0, ": 2 done in eu, us\n");
+    assert!(!last.err.contains("leaves out"), "{last:#?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn file_of_an_expired_job_does_not_hide_a_failed_node() {
     let (site, _) = Site::of_machines(&NODES).await;
     machines::with("b", |machine| machine.is_broken = true);
@@ -242,7 +281,7 @@ async fn file_of_an_expired_job_does_not_hide_a_failed_node() {
     site.set_power("c", true);
     let (line, file) = ("req puppet disable --strict", site.file_of("x").await);
 
-    assert_ends(&site.run(line, &[&file]).await, 2, "once more: antiphon jobs retry x\n");
+    assert_ends(&site.run(line, &[&file]).await, 2, "again: antiphon jobs retry x\n");
     assert_eq!(changes(NODES), [1; 4]);
 
     machines::with("b", |machine| machine.is_broken = false);

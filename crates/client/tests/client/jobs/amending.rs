@@ -18,7 +18,7 @@ async fn failed_nodes_are_grouped_by_their_harmless_message() {
     let shown = site.jobs("show x").await.out;
 
     assert_ends(&later, 2, "\n  a, c: disk full\u{fffd}[2J for s3cret\n");
-    assert!(later.err.ends_with("antiphon jobs dismiss x --failed\n"), "{later:?}");
+    assert!(later.err.contains("antiphon jobs dismiss x --failed\n"), "{later:?}");
     assert!(shown.contains("for s3cret\"\n    a\n    c\n") && !shown.contains('\u{1b}'), "{shown}");
 }
 
@@ -143,7 +143,7 @@ async fn expired_job_is_finished_by_hand_and_keeps_its_names() {
     site.set_power("c", true);
 
     let refused = site.run(LINE, &[]).await;
-    assert_refused(&refused, 64, "another name would make all nodes act again");
+    assert_refused(&refused, 64, "all nodes would run the action again");
     assert_ends(&refused, 64, &format!("  --except {file} --strict\n"));
     assert_eq!(site.nodes_of("x").await["missed"], json!(["c"]));
 

@@ -149,7 +149,7 @@ async fn task_that_outlasts_its_timeout_stops_the_job_until_it_has_succeeded() {
     let (site, _) = Site::of_machines(&NODES).await;
     let line = format!("{} --job x --batch 1 --stop-at 0 --timeout 5", site.task());
     machines::with("a", |machine| machine.is_busy = true);
-    assert_ends(&site.run(&line, &[]).await, 2, "Run this command again later");
+    assert_ends(&site.run(&line, &[]).await, 2, "Rerun this command later");
     assert_eq!(changes(NODES), [1, 0, 0, 0]);
 
     machines::with("a", |machine| machine.is_busy = false);

@@ -75,7 +75,11 @@ async fn retry_spares_the_nodes_that_have_passed() {
     machines::with("b", |machine| machine.is_broken = false);
 
     site.jobs("retry x").await;
-    assert_ends(&site.run(&line, &[]).await, 2, "3 done in eu, us; left: 1 passed in part\n");
+    assert_ends(
+        &site.run(&line, &[]).await,
+        2,
+        "3 done in eu, us; left: 1 passed only some steps\n",
+    );
     assert_eq!(changes(NODES), [1, 2, 1, 1]);
 
     site.jobs("retry x a").await;

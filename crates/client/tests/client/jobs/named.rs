@@ -175,16 +175,16 @@ async fn task_is_done_only_where_it_has_succeeded() {
     };
 
     let (first, ()) = tokio::join!(site.run(&line, &[]), lose_us);
-    assert_ends(&first, 2, "1 done in eu, us; left: 1 failed, 1 running, 1 missed");
+    assert_ends(&first, 2, "1 done in us; left: 1 failed, 1 running, 1 missed");
 
     us.set(Us::Disconnected(0));
-    assert_ends(&site.run(&line, &[]).await, 2, "2 done in eu, us; left: 1 failed, 1 running\n");
+    assert_ends(&site.run(&line, &[]).await, 2, "2 done in us; left: 1 failed, 1 running\n");
 }
 
 #[tokio::test(start_paused = true)]
 async fn failed_download_is_a_problem_but_the_node_stays_askable() {
     let (site, _) = Site::with_us(Us::Disconnected(0), &[("a", task), ("b", failing)]).await;
-    assert_ends(&site.run(&task_line(&site), &[]).await, 2, "1 done in eu, us; left: 1 missed");
+    assert_ends(&site.run(&task_line(&site), &[]).await, 2, "1 done in eu; left: 1 missed");
 }
 
 /// Returns the command that runs a task as a job.

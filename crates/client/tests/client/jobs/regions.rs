@@ -27,12 +27,12 @@ async fn line_and_document_name_the_regions() {
 async fn removed_region_is_dismissed_instead_of_awaited() {
     let (site, us) = Site::of_machines(&["a"]).await;
     us.set(Us::Lost);
-    assert_ends(&site.run(LINE, &[]).await, 2, "Run this command again later");
+    assert_ends(&site.run(LINE, &[]).await, 2, "Rerun this command later");
 
     us.set(Us::Removed);
     let ended = site.run(LINE, &[]).await;
     assert_ends(&ended, 1, "1 done in eu; left: us no longer expected\n");
-    assert!(ended.err.ends_with("antiphon jobs dismiss x --region us\n"), "{ended:?}");
+    assert!(ended.err.contains("antiphon jobs dismiss x --region us\n"), "{ended:?}");
 
     assert_ends(&site.jobs("dismiss x --region us").await, 0, "Dismissed region us");
     let last = site.run(&format!("{LINE} -j"), &[]).await;
@@ -91,7 +91,8 @@ async fn job_that_has_met_no_gateway_searches_all_regions_when_one_answers() {
         site.lists.set(&["a", "b.far.us"], Absence::Silent);
         site.set_power("c", false);
 
-        assert_ends(&site.run(&line, &[]).await, 1, "2 done in eu, us; left: 1 missed\n");
+        // No gateway had named the region of the first node when it ran the action.
+        assert_ends(&site.run(&line, &[]).await, 1, "2 done; left: 1 missed\n");
         assert_eq!(changes(["a", "b.far.us"]), [1, 1]);
     }
 }

@@ -66,7 +66,11 @@ async fn region_without_names_is_searched_until_its_number_is_zero() {
     assert_ends(&site.run(FREEZE, &[]).await, 1, "Missed in us: 1 node (silent)\n");
 
     site.start(&[("unlisted.far.us", crate::support::good)]).await;
-    assert_ends(&site.run(FREEZE, &[]).await, 1, "left: perhaps nodes in us\n");
+    assert_ends(
+        &site.run(FREEZE, &[]).await,
+        1,
+        "left: any nodes in us that the discovery has missed\n",
+    );
     site.lists.set(&["unlisted.far.us"], Silent);
     site.connect(&["crashed.far.us"]).await;
 
@@ -103,11 +107,7 @@ async fn strict_job_stays_open_until_a_region_has_a_list() {
 async fn filter_that_no_returning_node_matches_finishes_no_job() {
     let (site, _) = Site::listed(&["plain1", "plain.far.us"]).await;
     site.lists.set(&["plain2"], Disconnected);
-    assert_ends(
-        &site.run(FREEZE, &[]).await,
-        1,
-        "0 done in eu, us; left: 1 missed that may not match",
-    );
+    assert_ends(&site.run(FREEZE, &[]).await, 1, "0 done; left: 1 missed that may not match");
     site.connect(&["plain2"]).await;
 
     assert_refused(&site.run(FREEZE, &[]).await, 3, "did not discover");
@@ -165,7 +165,7 @@ async fn exceptions_finish_no_job_whose_filter_matches_no_node() {
     assert_ends(
         &site.run(FREEZE, &[&spared]).await,
         1,
-        "0 done in eu, us; left: 1 missed that may not match",
+        "0 done; left: 1 missed that may not match",
     );
     site.connect(&["plain2"]).await;
 

@@ -14,6 +14,7 @@ pub(super) const ROLLOUT: &str = "{name: roll, on: fleet, rollout: {batch: 1}, s
 /// The same after a step for all nodes, which is undone at the end.
 pub(super) const STEPS: &str = "{name: quiet, on: fleet, action: puppet.status, undo: {action: puppet.enable}}, \
     {name: roll, on: fleet, rollout: {batch: 1}, steps: [{name: disable, action: puppet.disable}]}";
+const UNDONE: &str = "the run ended early, and undid: quiet";
 const HINT: &str = "Steps were not undone on b. To undo them: antiphon playbook undo roll-";
 
 /// Returns a site whose rollout has failed on its first node, with the command of that job.
@@ -31,6 +32,8 @@ async fn downgrade(site: &Site, format: &str, lacking: &[&str]) {
     let file = site.file_of("x").await;
     let text = fs::read_to_string(&file).unwrap();
     let text = text.replace(r#"{"undone":"#, r#"{"failed":"#).replace("job.v3", format);
+    let text =
+        text.replace(UNDONE, "its steps were undone, because the run has failed or was stopped");
     let is_known = |line: &&str| !lacking.iter().any(|key| line.starts_with(&format!("{{\"{key}")));
     fs::write(file, text.split_inclusive('\n').filter(is_known).collect::<String>()).unwrap();
 }
@@ -48,7 +51,7 @@ async fn continue_without_a(site: &Site, line: &str) {
         0,
         "repeats all steps of the playbook on 2 nodes: b, c",
     );
-    assert_ends(&site.run(line, &[]).await, 0, ": 2 done in eu, us; 1 left out\n");
+    assert_ends(&site.run(line, &[]).await, 0, ": 2 done in eu; 1 left out\n");
     assert_eq!(changes(NODES), [1; 3]);
 }
 
@@ -66,6 +69,22 @@ async fn dismissing_the_failed_node_keeps_the_undone_ones() {
     assert!(text.contains("\nundone: 2\n") && text.contains("\nfailed: 1\n"), "{text}");
 
     continue_without_a(&site, &line).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn undone_node_is_shown_with_the_steps_that_have_no_undo() {
+    let (site, _) = Site::of_machines(&NODES).await;
+    let steps = STEPS
+        .replace("{name: roll", "{name: install, on: fleet, action: puppet.runonce}, {name: roll");
+    machines::with("a", |machine| machine.is_broken = true);
+
+    site.run(&(site.playbook("{}", &steps) + " --job x"), &[]).await;
+
+    let text = site.jobs("show x").await.out;
+    assert!(
+        text.contains(&format!("{UNDONE}; the node keeps any changes from: install")),
+        "{text}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -148,7 +167,7 @@ async fn failed_undo_keeps_a_node_open_that_succeeds_without_undoing_the_step() 
         if is_undone_later {
             assert!(ended.code() == 0 && !ended.err.contains(HINT), "{ended:#?}");
         } else {
-            assert_ends(&ended, 2, "3 done in eu, us; left: 1 with a step to undo\n");
+            assert_ends(&ended, 2, "3 done in eu; left: 1 with a step to undo\n");
             assert_ends(&ended, 2, HINT);
             assert_ends(&site.jobs("dismiss x b").await, 0, "Job x is finished");
         }

@@ -36,7 +36,7 @@ pub(super) fn check(
     // No step ends such a job, and in a fleet without gateways every job is like that.
     if current.is_some() && progress.is_blind {
         console.say(&format!(
-            "note: no gateway has answered job {name}, so a later run of it may reach further regions; remove any cron entry that repeats it"
+            "note: no gateway has replied to job {name}, so a later run of it may reach further regions; remove any cron entry that repeats it"
         ));
     }
     let wait_ms = progress.requests_expire_ms.saturating_sub(now_ms);
@@ -65,7 +65,7 @@ fn steps_to_end(name: &JobName, progress: &Progress, environment: &Environment) 
     }
     match &progress.scope {
         Scope::Everywhere => steps.push(
-            "It has not completed a search for its nodes. Repeat its command, which runs its action on those that it finds."
+            "Its discovery may have missed nodes. Rerun its command, which runs its action on any that it finds."
                 .to_owned(),
         ),
         Scope::Regions(open) => steps.extend(open.keys().take(REGIONS_MAX).map(|region| {

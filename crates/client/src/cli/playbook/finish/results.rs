@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use antiphon_playbook::{HERE, Steps};
 use antiphon_wire::Identity;
 
-use crate::job::{NodeResult, State, UNDONE_MESSAGE};
+use crate::job::{NodeResult, State};
 use crate::playbook::{self, Answered, Playbook, Purpose, Report, Work};
 use crate::tasks::UNREPORTED;
 
@@ -28,6 +28,8 @@ struct Asked<'a> {
     /// True if it was asked to undo a step before it had passed all steps beside that one. After these,
     /// a good run asks for that too.
     has_undone: bool,
+    /// The steps that it was asked to undo.
+    undone: BTreeSet<&'a str>,
 }
 
 impl Asked<'_> {
@@ -40,6 +42,17 @@ impl Asked<'_> {
 
     fn has_passed(&self, wanted: &str) -> bool {
         self.steps.iter().any(|(step, answer)| *step == wanted && answer.status == Some(0))
+    }
+
+    /// Returns the steps that were undone, and the others, whose changes the node keeps.
+    fn describe_undo(&self) -> String {
+        let steps = self.steps.iter().map(|(step, _)| *step);
+        let (undone, kept): (Vec<_>, Vec<_>) = steps.partition(|step| self.undone.contains(step));
+        let undone = format!("the run ended early, and undid: {}", undone.join(", "));
+        if kept.is_empty() {
+            return undone;
+        }
+        format!("{undone}; the node keeps any changes from: {}", kept.join(", "))
     }
 
     /// Returns the step and the status message of a failure. The report's `reason` is not stored,
@@ -65,6 +78,7 @@ impl<'a> Results<'a> {
                 if request.purpose == Purpose::Undo {
                     let last = last_step_beside(&playbook.steps, &request.step);
                     node.has_undone |= !last.is_some_and(|last| node.has_passed(&last));
+                    node.undone.insert(&request.step);
                     continue;
                 }
                 node.steps.pop_if(|(step, _)| *step == request.step);
@@ -107,7 +121,7 @@ impl<'a> Results<'a> {
         } else if self.is_good() || self.complete.contains(node) {
             State::Done.into()
         } else if asked.has_undone {
-            NodeResult { state: State::Undone, message: UNDONE_MESSAGE.to_owned() }
+            NodeResult { state: State::Undone, message: asked.describe_undo() }
         } else if asked.has_answered() {
             let steps: Vec<_> = asked.steps.iter().map(|(step, _)| *step).collect();
             NodeResult { state: State::Passed, message: format!("steps: {}", steps.join(", ")) }
