@@ -30,6 +30,15 @@ pub(crate) fn message_line(text: &str) -> String {
     escape_direction_marks(&line).into_owned()
 }
 
+/// Shortens a long text to so many characters from its start and its end, with `…` between them.
+pub(crate) fn cut_middle(text: &str, start: usize, end: usize) -> String {
+    let length = text.chars().count();
+    if length <= start + end {
+        return text.to_owned();
+    }
+    text.chars().take(start).chain(['…']).chain(text.chars().skip(length - end)).collect()
+}
+
 /// Returns true if a shell, `xargs` or `ssh` can only take this text for the name of one host, and not
 /// for an option, a path, a pattern or a URI.
 pub(crate) fn is_plain_name(name: &str) -> bool {

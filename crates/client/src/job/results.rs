@@ -8,10 +8,12 @@ use antiphon_wire::{Identity, RequestId};
 use super::record::{Hold, Label, Names, Record};
 use super::starts::{self, Start};
 use super::{Job, JobError, Review, State, is_askable, millis, now_ms};
-use crate::text::{cut, message_line};
+use crate::text::{cut_middle, message_line};
 
-/// Limit on the characters of a stored message. A longer one is cut.
-const MESSAGE_CHARS_MAX: usize = 200;
+/// The number of characters that are stored from the start of a long message.
+const START_CHARS: usize = 200;
+/// The same for its end. Package managers print the cause there, followed by a few lines of summary.
+const END_CHARS: usize = 400;
 /// Limit on the different messages that one command stores. Further nodes have none.
 const MESSAGES_MAX: usize = 1000;
 
@@ -235,7 +237,7 @@ impl Job {
 
     /// Returns a message as it is stored. Returns `None` if it is empty, or if there are too many.
     fn shorten(&mut self, message: &str) -> Option<String> {
-        let text = cut(message_line(message).trim(), MESSAGE_CHARS_MAX);
+        let text = cut_middle(message_line(message).trim(), START_CHARS, END_CHARS);
         if !text.is_empty() && self.messages.len() < MESSAGES_MAX {
             self.messages.insert(text.clone());
         }
