@@ -23,6 +23,7 @@ mod scope;
 mod selection;
 mod starts;
 mod state;
+mod successor;
 mod summary;
 mod undos;
 
@@ -36,7 +37,7 @@ use brakes::Brakes;
 pub use error::JobError;
 use file::JobFile;
 pub(crate) use file::{Access, Content};
-pub(crate) use folder::{Folder, has_chosen_name, is_stored};
+pub(crate) use folder::{Folder, has_chosen_name, is_stored, name_of_stored};
 use header::Header;
 pub(crate) use header::{Definition, Inputs};
 pub(crate) use holder::Locks;
@@ -54,6 +55,7 @@ pub(crate) use selection::{FabricMarks, Selection};
 pub(crate) use starts::{Acceptance, Start};
 pub use state::NodeCounts;
 pub(crate) use state::{Reason, State};
+pub(crate) use successor::Successor;
 pub use summary::{JobSummary, OpenRegion};
 pub(crate) use undos::{NotUndone, Review};
 

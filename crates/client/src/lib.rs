@@ -14,6 +14,7 @@ mod connection;
 mod console;
 pub mod ddl;
 pub mod discovery;
+mod effect;
 mod environment;
 mod error;
 mod fabric;

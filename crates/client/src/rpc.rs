@@ -14,12 +14,13 @@ use crate::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
 use crate::connection::ConnectionError;
 use crate::ddl::AgentDdl;
 use crate::discovery::Continue;
+use crate::effect::is_already_reversed;
 use crate::error::one_line;
 use crate::job::{NodeResult, State};
 use crate::reach::{Guess, RouteWatch, RuleWatch};
 use crate::regions::Place;
 use crate::request::{Ask, new_request_id};
-use crate::results::{Results, RpcReply, Stats};
+use crate::results::{Results, RpcReply, Stats, Status};
 use crate::text::clean;
 
 /// The maximum number of replies beyond one for each node. It limits the memory that a flood of
@@ -367,11 +368,18 @@ impl<'a, 'c> Run<'a, 'c> {
         Ok(Continue::Yes)
     }
 
-    fn enter(&mut self, reply: RpcReply, place: Place, progress: &mut dyn FnMut(Progress<'_>)) {
+    fn enter(&mut self, mut reply: RpcReply, place: Place, progress: &mut dyn FnMut(Progress<'_>)) {
         let Results { stats, replies, .. } = &mut self.results;
         if replies.len() >= stats.discovered.saturating_add(SURPLUS_MAX) {
             let trouble = format!("ignored a reply from {}: too many replies", reply.sender);
             return progress(Progress::Trouble(&trouble));
+        }
+        // Otherwise a thaw would fail for ever on a node that a person has enabled meanwhile.
+        if !reply.status.is_ok()
+            && self.exchange.lend_client().0.job.has_origin()
+            && is_already_reversed(self.call, &reply)
+        {
+            reply.status = Status::OK;
         }
         let result = if reply.status.is_ok() {
             State::Done.into()

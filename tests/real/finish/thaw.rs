@@ -15,7 +15,10 @@ const OLDER_LOCK: &str = r#"{"disabled_message":"Bob is debugging"}"#;
 /// Returns the first line of the manual that begins with one text, and contains another.
 fn documented(start: &str, text: &str) -> String {
     let page = fs::read_to_string(workspace_root().join("docs/jobs.md")).unwrap();
-    let line = page.lines().find(|line| line.starts_with(start) && line.contains(text));
+    let line = page
+        .lines()
+        .map(str::trim_start)
+        .find(|line| line.starts_with(start) && line.contains(text));
     line.expect(text).to_owned()
 }
 
@@ -104,6 +107,24 @@ async fn each_node_ends_as_it_began() {
         let expected = usize::from(![LOCKED, OFFLINE_IN_FREEZE].contains(&node.as_str()));
         assert_eq!(times_run(fleet.fabric.folder(), node, "enable"), expected, "{node}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn procedure_keeps_a_newer_lock_and_accepts_an_enabled_node() {
+    let fleet = Fleet::with_lock_files().await;
+    let check = documented("antiphon req puppet status", "--from-job");
+    let thaw = documented("antiphon req puppet enable", "--from-job");
+    fleet.expect_in_shell(&documented("antiphon req puppet disable", FREEZE), 0).await;
+    fs::write(fleet.lock_file(LOCKED), OLDER_LOCK).unwrap();
+    fs::remove_file(fleet.lock_file("n2.eu.example.net")).unwrap();
+
+    let shown = fleet.expect_in_shell(&check, 0).await;
+    assert!(shown.out.contains("Bob is debugging"), "{shown:#?}");
+    let listed = format!("{check} --senders > keep.txt && cat keep.txt");
+    assert_eq!(fleet.expect_in_shell(&listed, 0).await.out, format!("{LOCKED}\n"));
+    fleet.expect_in_shell(&format!("{thaw} --except keep.txt"), 0).await;
+
+    assert_eq!(fleet.locked_nodes(), [LOCKED]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -28,7 +28,10 @@ use crate::cli::session::Session;
 use crate::client::Client;
 use crate::console::Console;
 use crate::discovery::{DiscoveryError, Excluded, ListFormat, OwnEntries, near_matches};
-use crate::job::{Access, Acting, Job, JobSettings, State, Work, has_chosen_name, is_stored};
+use crate::job::{
+    Access, Acting, Job, JobName, JobSettings, State, Work, has_chosen_name, is_stored,
+    name_of_stored,
+};
 use crate::text::some_nodes;
 
 pub(super) const EXCEPT: &str = "--except";
@@ -84,6 +87,9 @@ async fn open_after(
         }
         (None, Some(path)) => {
             let (job, has_other_inputs) = Job::continued(path, &work, access, settings)?;
+            if let Some(name) = name_of_stored(path) {
+                warn_of_successor(&name, settings, session.console);
+            }
             if has_other_inputs {
                 session.console
                     .warn(&format!("{EXCEPT} {}: the job was created with different inputs; check that this is the right file", path.display()));
@@ -105,6 +111,13 @@ async fn open_after(
     let mut open = exceptions.add_lists_to(job)?;
     lists::require_lists(&mut open)?;
     Ok(open)
+}
+
+/// Warns if a later job may have reversed the one that the command continues.
+fn warn_of_successor(name: &JobName, settings: &JobSettings, console: &mut Console) {
+    if let Some(warning) = settings.folder().ok().and_then(|it| it.successor_warning(name)) {
+        console.warn(&warning);
+    }
 }
 
 /// Returns the nodes that a search leaves out, as a job. It accepts the file of any action.

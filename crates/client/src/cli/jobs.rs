@@ -15,12 +15,13 @@ pub use dismiss::DismissArgs;
 use document::ListedJob;
 pub use document::{JobDocument, JobsDocument};
 pub use retry::{RetryArgs, RetryNodesArgs};
+use text::Notices;
 
 use super::playbook::{holds_nodes, review_content, review_job};
 use super::{CommandError, FormatArgs, Verdict, conclude};
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::job::{Content, Folder, Job, JobError, JobName, Locks, State};
+use crate::job::{Content, Folder, Job, JobError, JobName, Locks, State, Successor};
 use crate::one_line;
 use crate::outcome::{end_of_hold, undos};
 use crate::playbook::Store;
@@ -111,10 +112,14 @@ fn list(
     let locks = Locks::read();
     let mut verdict = Verdict::Good;
     let mut jobs = Vec::new();
+    let mut successors = Vec::new();
     for name in folder.names()? {
         let file = folder.path(&name);
         match read(folder, &name, environment) {
-            Ok(content) => jobs.push(ListedJob::new(&file, &content, locks.holder(&file))),
+            Ok(content) => {
+                jobs.push(ListedJob::new(&file, &content, locks.holder(&file)));
+                successors.extend(Successor::new(&name, &content));
+            }
             // Another command has just evicted it.
             Err(JobError::Unknown { .. }) => {}
             Err(error) => {
@@ -127,7 +132,7 @@ fn list(
     if format.is_document() {
         console.print(&format.write(&JobsDocument { jobs }, 2))?;
     } else {
-        console.print(&text::table(&jobs, layout(console, environment)))?;
+        console.print(&text::table(&jobs, &successors, layout(console, environment)))?;
     }
     Ok(verdict)
 }
@@ -163,7 +168,13 @@ impl JobArgs {
             let store = Store::of(environment).ok();
             let is_running = |run: &&str| store.iter().any(|store| store.folder(run).is_running());
             let running = progress.runs.iter().map(String::as_str).find(is_running);
-            text::details(&job, progress, running, layout(console, environment))
+            let warning = folder.successor_warning(&name).filter(|_| !progress.is_finished());
+            text::details(
+                &job,
+                progress,
+                Notices { running, warning },
+                layout(console, environment),
+            )
         };
         Ok(console.print(&text)?)
     }
@@ -234,6 +245,15 @@ fn end_interrupted_runs(
         return Err(CommandError::Option { option, problem });
     }
     Ok(runs.into_iter().try_for_each(|run| job.abandon_run(run))?)
+}
+
+/// Warns if an unfinished job may have been reversed by a later one.
+fn report_successor(job: &Job, name: &JobName, folder: &Folder, console: &mut Console) {
+    if !job.progress().is_finished()
+        && let Some(warning) = folder.successor_warning(name)
+    {
+        console.warn(&warning);
+    }
 }
 
 /// Prints whether the hold of a job has ended.

@@ -161,8 +161,13 @@ pub(crate) fn is_stored(path: &Path) -> bool {
 
 /// Returns true for the file of a job that a user has named.
 pub(crate) fn has_chosen_name(path: &Path) -> bool {
+    name_of_stored(path).is_some_and(|name| !name.is_generated())
+}
+
+/// Returns the name of the job whose file this is.
+pub(crate) fn name_of_stored(path: &Path) -> Option<JobName> {
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    is_in_folder(&path) && name_of(&path).is_some_and(|name| !name.is_generated())
+    name_of(&path).filter(|_| is_in_folder(&path))
 }
 
 fn is_in_folder(path: &Path) -> bool {

@@ -16,6 +16,7 @@ use super::{
     Access, Content, Definition, Folder, Inputs, Job, JobError, JobName, Kind, Selection, date,
     millis, now_ms,
 };
+use crate::effect::only_reads;
 use crate::environment::Environment;
 use crate::request::new_request_id;
 
@@ -89,6 +90,12 @@ impl Work {
     /// Returns true if the work is this request, with or without `--wait`.
     pub(crate) fn is_request(&self, agent: &str, action: &str) -> bool {
         [Self::request(agent, action), Self::followed_request(agent, action)].contains(&self.action)
+    }
+
+    /// Returns true unless an [`action`](Self::action) is known to change nothing.
+    pub(crate) fn may_change(action: &str) -> bool {
+        let request = action.strip_prefix("req ").and_then(|request| request.split_once(' '));
+        !request.is_some_and(|(agent, action)| only_reads(agent, action))
     }
 }
 

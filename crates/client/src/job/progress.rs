@@ -269,6 +269,16 @@ impl Progress {
             .filter(|node| self.nodes.may_have_changed(node) || self.undos.contains(node))
     }
 
+    /// Returns the other nodes that have replied without succeeding, even if they were retried or dismissed
+    /// since. An agent can fail after it has made its change.
+    pub(crate) fn failed_with_reply(&self) -> impl Iterator<Item = &Identity> {
+        self.in_states(|state| state != State::Done).filter(|node| {
+            self.nodes.past(node) == Past::Answered
+                && !self.nodes.may_have_changed(node)
+                && !self.undos.contains(node)
+        })
+    }
+
     /// Returns the nodes that have a step left to undo, whatever their state.
     pub(crate) fn not_undone_nodes(&self) -> BTreeSet<&Identity> {
         self.undos.open.iter().flat_map(|run| &run.nodes).collect()

@@ -45,6 +45,11 @@ pub(crate) enum Relation {
 }
 
 impl Selection {
+    /// Returns the [`list`](Self::list) of a command with `--from-job`.
+    pub(crate) fn list_of_job(name: &str) -> String {
+        format!("the nodes of job {name}")
+    }
+
     /// Compares the selection of a command with this one.
     pub(crate) fn compare(&self, given: &Self) -> Relation {
         if let Some(difference) = self.other_ca(given) {

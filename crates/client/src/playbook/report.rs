@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::describe::told;
 use super::store::{Begun, Omitted};
+use crate::effect::only_reads;
 use crate::job::date;
 
 /// The schema of the JSON document.
@@ -234,12 +235,36 @@ impl Report {
         nodes.any(|node| &**node != HERE)
     }
 
+    /// Returns true if each request to a node has only read, or has found the wanted state already.
+    /// Any other failure may have followed a change.
+    pub(crate) fn changed_no_node(&self) -> bool {
+        self.requests.iter().all(Requested::changed_no_node)
+    }
+
     /// Returns the nodes that received the last request of an interrupted run and are not known to
     /// have answered.
     pub fn unanswered(&self) -> Vec<&Name> {
         let last = self.requests.last().filter(|_| self.state == State::Interrupted);
         let nodes = last.iter().flat_map(|request| &request.nodes);
         nodes.filter(|(_, answered)| answered.at_ms.is_none()).map(|(node, _)| node).collect()
+    }
+}
+
+impl Requested {
+    fn changed_no_node(&self) -> bool {
+        let action = self.request.split(' ').next().and_then(|name| name.split_once('.'));
+        let mut answers = self.nodes.iter().filter(|(node, _)| &***node != HERE);
+        action.is_some_and(|(agent, action)| only_reads(agent, action))
+            || answers.all(|(_, answer)| action.is_some() && answer.is_already_so())
+    }
+}
+
+impl Answered {
+    /// Returns true for a refusal that ends like "Already disabled" or "is already running".
+    fn is_already_so(&self) -> bool {
+        let word = self.message.split_whitespace().nth_back(1);
+        self.status.is_some_and(|status| status != 0)
+            && word.is_some_and(|word| word.eq_ignore_ascii_case("already"))
     }
 }
 

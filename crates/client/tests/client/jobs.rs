@@ -18,6 +18,7 @@ mod slips;
 mod slow;
 mod spared;
 mod task_states;
+mod thawing;
 mod unasked;
 mod undone;
 mod waiting;

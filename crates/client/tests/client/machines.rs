@@ -21,6 +21,8 @@ thread_local! {
 pub(crate) struct Machine {
     /// True if its changes fail.
     pub(crate) is_broken: bool,
+    /// The message with which it refuses to disable Puppet.
+    pub(crate) disable_refusal: Option<&'static str>,
     /// True if it has lost its classes, and so matches no filter for one.
     pub(crate) is_changed: bool,
     /// True if its task does not end.
@@ -67,6 +69,7 @@ pub(crate) fn machine(identity: &str, body: &Value) -> Vec<String> {
         machine.changes += usize::from(["disable", "run_no_wait"].contains(&action));
         let error = match action {
             "disable" if machine.is_broken => Some((1, FAILURE)),
+            "disable" => machine.disable_refusal.map(|message| (1, message)),
             "enable" if machine.cannot_enable => Some((1, FAILURE)),
             "enable" => machine.enable_refusal.map(|message| (1, message)),
             "task_status" => machine.status_refusal,

@@ -158,11 +158,7 @@ impl Asked {
     /// Returns true if this request undoes a step by enabling Puppet, and the node refuses only because
     /// Puppet is enabled already. A repeated undo could lift a lock that another user has set since.
     pub fn is_already_undone(&self, answer: &Answer) -> bool {
-        let Request::Action { agent, action, .. } = &self.request else { return false };
-        self.purpose == Purpose::Undo
-            && (agent.as_str(), action.as_str()) == ("puppet", "enable")
-            && answer.status == ABORTED
-            && answer.message.ends_with("Already enabled")
+        self.purpose == Purpose::Undo && answer.is_already_enabled(&self.request)
     }
 }
 
@@ -275,6 +271,18 @@ pub struct Left {
 const ABORTED: u8 = 1;
 
 impl Answer {
+    /// Returns true if an undo counts this refusal as a success, because the node has the wanted state.
+    pub fn leaves_nothing_to_undo(&self, request: &Request) -> bool {
+        self.is_already_enabled(request) || self.is_already_so(request)
+    }
+
+    fn is_already_enabled(&self, request: &Request) -> bool {
+        let Request::Action { agent, action, .. } = request else { return false };
+        (agent.as_str(), action.as_str()) == ("puppet", "enable")
+            && self.status == ABORTED
+            && self.message.ends_with("Already enabled")
+    }
+
     /// Checks whether the answer is a success and meets the conditions.
     pub(super) fn judge(&self, request: &Request, expect: &[Condition], values: &Values) -> Judged {
         let failure = self.check(request, expect, values).err();

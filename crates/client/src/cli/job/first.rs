@@ -24,6 +24,8 @@ use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a warning. Once they are dealt with, the next run names further ones.
 const NAMED: usize = 100;
+/// The same for the first job's failed nodes, most of which it has not changed.
+const FAILED_NAMED: usize = 20;
 /// The time to wait for the first job's lock. If cron starts both jobs in the same minute, the first
 /// holds it for a moment, even if it is finished.
 const LOCK_PATIENCE: Duration = Duration::from_secs(2);
@@ -39,6 +41,8 @@ pub(super) struct FirstJob {
     /// The state in which the second job waits for a node.
     waiting: State,
     unselected: Unselected,
+    /// The nodes on which it has failed. Empty if the second job only reads, and so cannot be a reversal.
+    failed: Vec<Identity>,
 }
 
 impl FirstJob {
@@ -62,6 +66,7 @@ impl FirstJob {
             selected: Vec::new(),
             waiting: if has_conditions(&wanted.filter) { State::Absent } else { State::Missed },
             unselected: Unselected::new(&name, work, settings),
+            failed: Vec::new(),
         };
         let Some(mut content) = content else { return Ok(Some(first)) };
         review_content(&mut content, &settings.environment);
@@ -73,6 +78,9 @@ impl FirstJob {
         let is_wanted = |node: &&Identity| may_match(node.as_str());
         first.succeeded = progress.succeeded().filter(is_wanted).cloned().collect();
         first.unselected.nodes = progress.may_have_changed().filter(is_wanted).cloned().collect();
+        if Work::may_change(&work.action) {
+            first.failed = progress.failed_with_reply().filter(is_wanted).cloned().collect();
+        }
         if progress.succeeded().next().is_none() {
             first.warning(&Job::default()).iter().for_each(|line| session.console.say(line));
             return Err(JobError::NoSuccess { name: name.to_string() }.into());
@@ -98,6 +106,14 @@ impl FirstJob {
     /// asked too early.
     pub(super) fn warning(&self, second: &Job) -> Vec<String> {
         let mut lines = self.unselected.lines(second);
+        let failed = self.failed.iter().filter(|node| second.progress().state(node).is_none());
+        let failed = some_nodes(failed.map(Identity::as_str), FAILED_NAMED);
+        if !failed.is_empty() {
+            lines.push(format!(
+                "note: job {} failed on these nodes, so this command skips them; check whether it changed them before it failed: {failed}",
+                self.origin.name
+            ));
+        }
         let overtaken: Vec<_> = second.overtaken().map(Identity::as_str).collect();
         if !overtaken.is_empty()
             && let Some(summary) = second.summary()

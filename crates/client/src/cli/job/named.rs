@@ -7,7 +7,7 @@ use antiphon_output::{human, quoted};
 use antiphon_wire::Collective;
 use antiphon_wire::reach::Intent;
 
-use super::{EXCEPT, JOB};
+use super::{EXCEPT, JOB, warn_of_successor};
 use crate::cli::CommandError;
 use crate::cli::session::Session;
 use crate::client::{Client, ExchangeError};
@@ -29,10 +29,16 @@ pub(super) async fn open(
         return Err(CommandError::Option { option: JOB, problem });
     }
     let mut job = Job::named(name, work, settings).inspect_err(|error| {
+        if matches!(error, JobError::Differs { .. } | JobError::Expired { .. }) {
+            warn_of_successor(name, settings, session.console);
+        }
         let advice = advice_after_refusal(error, name, work, settings);
         advice.iter().for_each(|line| session.console.say(line));
     })?;
     greeting(&job, name).iter().for_each(|line| session.console.say(line));
+    if job.has_history() && !job.progress().is_finished() {
+        warn_of_successor(name, settings, session.console);
+    }
     let client = &mut *session.client;
     if job.progress().is_blind && (client.is_strict || meets_gateway(work, client).await?) {
         job.reopen()?;

@@ -67,7 +67,7 @@ pub(in crate::cli) async fn selection_of_command(
             selection.conditions.insert(format!("--dm {} ({digest})", way.method));
         }
         // The names do not count, because that job may gain nodes, or be forgotten.
-        Some(Source::Job { name, .. }) => selection.list = Some(format!("the nodes of job {name}")),
+        Some(Source::Job { name, .. }) => selection.list = Some(Selection::list_of_job(name)),
         // The names count, because a list may come from a pipe, in any order.
         Some(list @ Source::List { .. }) => {
             let mut nodes = list.find(wanted).await?.nodes;

@@ -5,7 +5,8 @@ use antiphon_wire::Identity;
 use clap::{ArgGroup, Args};
 
 use super::{
-    JobArgs, end_interrupted_runs, named_nodes, open, report_hold, report_undos, some_names,
+    JobArgs, end_interrupted_runs, named_nodes, open, report_hold, report_successor, report_undos,
+    some_names,
 };
 use crate::cli::CommandError;
 use crate::console::Console;
@@ -76,6 +77,10 @@ impl DismissArgs {
             console.say(&format!("Dismissed {count} from job {name}: {}", some_names(&nodes)));
         } else if self.region.is_none() {
             console.say(&format!("Job {name} has no such node, so nothing was dismissed"));
+        }
+        // Both reports advise a retry in these cases.
+        if was_held || job.progress().count(|state| state == State::Undone) > 0 {
+            report_successor(&job, &name, folder, console);
         }
         report_hold(&job, was_held, console);
         report_undos(&job, console);

@@ -63,6 +63,8 @@ pub(super) struct ListedJob {
     /// Both users, for people.
     #[serde(skip)]
     pub(super) users: Option<String>,
+    #[serde(skip)]
+    pub(super) begun_ms: Option<u64>,
 }
 
 /// The names of a job's nodes.
@@ -139,6 +141,7 @@ impl ListedJob {
             finished_at: progress.finished_ms.map(date),
             runs: progress.runs.iter().cloned().collect(),
             locked_by,
+            begun_ms: definition.map(|definition| definition.begun_ms),
             users: user.map(|user| user.describe()),
         }
     }

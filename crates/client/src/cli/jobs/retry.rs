@@ -7,12 +7,13 @@ use antiphon_wire::Identity;
 use clap::Args;
 
 use super::{
-    JobArgs, end_interrupted_runs, named_nodes, open, report_hold, report_undos, some_names,
+    JobArgs, end_interrupted_runs, named_nodes, open, report_hold, report_successor, report_undos,
+    some_names,
 };
 use crate::cli::CommandError;
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::job::{Folder, Job, JobName, Origin, State, now_ms};
+use crate::job::{Folder, Job, JobName, State, now_ms};
 
 /// The options of `antiphon jobs retry` that select nodes by their state.
 #[derive(Clone, Debug, Default, Args)]
@@ -75,6 +76,7 @@ impl RetryArgs {
         if names.is_empty() {
             job.end_hold()?;
         }
+        report_successor(&job, &name, folder, console);
         if nodes.is_empty() {
             console.say(&format!("Job {name} has no node to retry in that state"));
         } else {
@@ -85,11 +87,6 @@ impl RetryArgs {
                 "sends the request again to"
             };
             console.say(&format!("The next run of job {name} {effect} {count}: {names}"));
-            if let Some(second) = reversing_job(&job, &name, folder) {
-                console.warn(&format!(
-                    "job {second} has taken its nodes from this job, and may have reversed it; after that run, repeat the command of job {second} too"
-                ));
-            }
         }
         report_hold(&job, was_held, console);
         report_undos(&job, console);
@@ -111,16 +108,6 @@ impl RetryArgs {
         };
         job.progress().in_states(is_chosen).cloned().collect()
     }
-}
-
-/// Returns a stored job that has selected the nodes of this one with `--from-job`.
-fn reversing_job(job: &Job, name: &JobName, folder: &Folder) -> Option<JobName> {
-    let begun_ms = job.definition().map(|definition| definition.begun_ms);
-    let origin = Origin { name: name.to_string(), begun_ms };
-    folder.names().ok()?.into_iter().find(|other| {
-        let inheritance = folder.read(other).ok().and_then(|content| content.progress.inheritance);
-        inheritance.is_some_and(|inheritance| inheritance.origin == origin)
-    })
 }
 
 /// Returns the option for the next run, if the job's original command would not continue it.

@@ -7,7 +7,7 @@ use antiphon_output::table::{Cell, Column, Table};
 use antiphon_output::{human, quoted, render};
 
 use super::document::ListedJob;
-use crate::job::{Progress, Reason, State};
+use crate::job::{Progress, Reason, State, Successor};
 use crate::outcome::{Detail, steps};
 use crate::render::Layout;
 use crate::text::clean;
@@ -28,8 +28,16 @@ const HEADINGS: [(State, &str); 12] = [
     (State::Failed, "failed"),
 ];
 
+/// The facts about a job that are not in its file.
+pub(super) struct Notices<'a> {
+    /// The run of a playbook that a process is executing.
+    pub(super) running: Option<&'a str>,
+    /// The warning about a job that may have reversed this one.
+    pub(super) warning: Option<String>,
+}
+
 /// Returns the table of all jobs.
-pub(super) fn table(jobs: &[ListedJob], layout: Layout) -> String {
+pub(super) fn table(jobs: &[ListedJob], successors: &[Successor], layout: Layout) -> String {
     // On a narrow terminal, columns are left out before a name is broken. `jobs show` has them all.
     let columns = [
         Column::words("NAME"),
@@ -40,25 +48,29 @@ pub(super) fn table(jobs: &[ListedJob], layout: Layout) -> String {
         Column::words("LEFT"),
     ];
     let row = |job: &ListedJob| {
+        let successor = successors.iter().find(|it| it.follows(&job.summary.name, job.begun_ms));
+        let left = match successor.filter(|_| !job.summary.finished) {
+            Some(Successor { name, .. }) => format!("{} (perhaps reversed by {name})", left(job)),
+            None => left(job),
+        };
         vec![
             job.summary.name.as_str().into(),
             job.action.as_str().into(),
             Cell::optional(job.selection.as_ref()),
             Cell::optional(job.users.as_ref()),
             Cell::optional(job.age_ms.map(|age| human::span(Duration::from_millis(age)))),
-            left(job).into(),
+            left.into(),
         ]
     };
     let table = Table::new(columns.into()).or_say("no jobs").with_rows(jobs.iter().map(row));
     render::table(&table, layout.screen())
 }
 
-/// Returns the properties of a job, its nodes by state, and the next steps. `running` is the run of a
-/// playbook that a process is executing.
+/// Returns the properties of a job, its nodes by state, and the next steps.
 pub(super) fn details(
     job: &ListedJob,
     progress: &Progress,
-    running: Option<&str>,
+    Notices { running, warning }: Notices<'_>,
     layout: Layout,
 ) -> String {
     let summary = &job.summary;
@@ -80,7 +92,8 @@ pub(super) fn details(
     properties.extend([("left", left(job).into()), ("file", summary.file.as_str().into())]);
     let mut text: String =
         HEADINGS.iter().map(|(state, title)| nodes(progress, *state, title)).collect();
-    let steps = in_progress(job, running).unwrap_or_else(|| next_steps(job, progress));
+    let mut steps = Vec::from_iter(warning.map(|warning| format!("warning: {warning}")));
+    steps.extend(in_progress(job, running).unwrap_or_else(|| next_steps(job, progress)));
     if !steps.is_empty() {
         writeln!(text, "\n{}", steps.join("\n")).ok();
     }

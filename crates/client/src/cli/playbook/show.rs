@@ -149,9 +149,6 @@ fn summary(text: &mut String, report: &Report) {
     let nodes: usize = report.regions.values().sum();
     let took = clock(Duration::from_millis(report.took_ms));
     writeln!(text, "{run}: {}, {nodes} nodes, {took}", report.state_word()).ok();
-    if report.state == State::Good && !report.asked_nodes() {
-        writeln!(text, "  no requests were made to nodes").ok();
-    }
     if let Some(error) = &report.error {
         writeln!(text, "  error: {error}").ok();
     }
@@ -210,7 +207,23 @@ fn summary(text: &mut String, report: &Report) {
         State::Good | State::Failed | State::Nobody if !report.left.is_empty() => {
             writeln!(text, "  to try this again: antiphon playbook undo {run}").ok();
         }
-        State::Good | State::Failed | State::Nobody => {}
+        State::Good | State::Failed | State::Nobody => {
+            if let Some(line) = lack_of_effect(report) {
+                writeln!(text, "  {line}").ok();
+            }
+        }
+    }
+}
+
+/// Returns the last line of an ended run that has achieved nothing, which it may do without failing.
+fn lack_of_effect(report: &Report) -> Option<&'static str> {
+    let nodes: usize = report.regions.values().sum();
+    if !report.asked_nodes() {
+        Some("no node was changed, because no requests were made to nodes")
+    } else if report.changed_no_node() {
+        Some("no node was changed")
+    } else {
+        (report.failed.len() == nodes).then_some("no node passed all its steps")
     }
 }
 

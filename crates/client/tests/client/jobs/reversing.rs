@@ -10,8 +10,8 @@ use crate::machines::{self, changes};
 use crate::support::{Ended, config, run};
 
 const NODES: [&str; 4] = ["a", "b", "c", "d.far.us"];
-const FREEZE: &str = "req puppet disable --job freeze";
-const THAW: &str = "req puppet enable --job thaw --from-job freeze";
+pub(super) const FREEZE: &str = "req puppet disable --job freeze";
+pub(super) const THAW: &str = "req puppet enable --job thaw --from-job freeze";
 
 impl Site {
     /// Runs a command. Also returns the nodes to which it has sent its action.
@@ -43,7 +43,7 @@ impl Site {
 }
 
 /// Returns a site whose freeze has failed on `b`, and has succeeded on the other nodes.
-async fn frozen() -> Site {
+pub(super) async fn frozen() -> Site {
     let (site, _) = Site::of_machines(&NODES).await;
     machines::with("b", |machine| machine.is_broken = true);
     assert_eq!(site.run(FREEZE, &[]).await.code(), 2);
