@@ -5,6 +5,7 @@ mod cron;
 mod grouped;
 mod missed;
 mod named;
+mod reboot;
 mod signals;
 mod thaw;
 mod undo;
@@ -248,8 +249,6 @@ async fn playbook_is_finished_only_where_that_is_the_same_job() {
     fleet.expect("playbook resume", 2).await;
     set_hook("");
     let Ended { err, .. } = fleet.expect(&line, 2).await;
-    assert!(
-        err.contains("leaves out 5 of 6 nodes") && err.contains(&format!("again: {}\n", DOWN[0]))
-    );
+    assert!(err.contains("skips 5 of 6 nodes") && err.contains(&format!("again: {}\n", DOWN[0])));
     fleet.assert_each_ran_once("install");
 }

@@ -62,6 +62,17 @@ async fn what_the_page_on_playbooks_says_works() {
     killed_and_resumed(folder, playbook).await;
     role_by_role(folder, playbook).await;
     stopped_at_the_error_rate(folder, playbook).await;
+    refused_during_a_freeze(folder).await;
+}
+
+async fn refused_during_a_freeze(folder: &Path) {
+    assert!(run(folder, "req puppet disable --lab lab").await.0.status.success());
+
+    let words = "playbook run update-package.yaml package=jq version=2-1 --lab lab";
+    let (output, said) = run(folder, words).await;
+
+    assert_eq!(output.status.code(), Some(2), "{said}");
+    assert!(output.stdout.ends_with(b"  no node was changed\n"), "{said}");
 }
 
 /// Checks that a simulation prints what the page shows.
