@@ -32,8 +32,8 @@ def upgrade_problems() -> Iterator[str]:
         for text in re.findall(r"```sh.*?\n(.*?)```", (ROOT / page).read_text(), re.DOTALL):
             for command in re.finditer(r"helm (?:install|upgrade|rollback) .*", text):
                 before = text[: command.start()]
-                if "helm upgrade" in command[0] and "rollout status" not in before:
-                    yield f"{page}: nothing checks the pods before {command[0]}"
+                if "helm upgrade" in command[0] and not re.search(r"rollout status.* &&\n(.* &&\n)* *\Z", before):
+                    yield f"{page}: a failed check of the pods does not prevent {command[0]}"
                 # A StatefulSet that was replaced is not ready until the operator has deleted its pods.
                 if "--wait" not in command[0] and "--cascade=orphan" not in before:
                     yield f"{page}: --wait is missing in {command[0]}"

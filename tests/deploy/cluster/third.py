@@ -73,7 +73,7 @@ def follow(region: Region, mark: str) -> str:
     own = {"choria": region.name, "eu.yaml": region.values, "deploy/helm/antiphon": region.package}
     output = ""
     for line in page.block(mark).splitlines():
-        program, *arguments = (own.get(word, word) for word in shlex.split(line, comments=True))
+        program, *arguments = (own.get(word, word) for word in shlex.split(line.removesuffix("&&"), comments=True))
         if program == "helm":
             output += chart.helm(*arguments)
             continue
