@@ -49,6 +49,7 @@ def capitalised(name):
 
 def catalog(node):
     resources = [resource("Class", capitalised(name)) for name in node["classes"]]
+    resources.append(resource("Class", "main"))
     for agent in node["agents"]:
         tag = f"mcollective_agent_{agent}_server"
         resources.append(resource("File", f"/opt/agents/{agent}.rb", [tag]))

@@ -22,7 +22,7 @@ use crate::connect::client_tls;
 /// The port of PuppetDB without TLS.
 const PLAIN_PORT: u16 = 8080;
 
-/// The timeout for connecting to a database, with the TLS handshake.
+/// The timeout for trying all addresses of a database. Each address has 5 s, with the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The timeout for the first part of an answer, and for each further part. PuppetDB begins to answer

@@ -14,6 +14,10 @@ const EVERYWHERE: [&str; 4] = ["rpcutil", "scout", "choria_util", "discovery"];
 /// The classes of Puppet modules that install Choria.
 const SERVICES: [&str; 2] = ["choria::service", "mcollective::service"];
 
+/// Excludes `Class[main]`, which is in every catalog but in no node's list of classes. The case of its
+/// title depends on the release of Puppet.
+const NOT_MAIN: &str = r#" and !title in ["main", "Main"]"#;
+
 /// Returns the query for the active nodes of a collective that have the classes and agents of a
 /// filter, with these further columns. The caller compares facts and names.
 pub(super) fn query(collective: &Collective, filter: &Filter, columns: &[String]) -> String {
@@ -22,13 +26,18 @@ pub(super) fn query(collective: &Collective, filter: &Filter, columns: &[String]
         text(collective.as_str())
     );
     let names = filter.identity.iter().map(|name| match Pattern::of(name) {
-        Pattern::Text(name) => Some(format!("certname = {}", text(name))),
+        Pattern::Text(name) => Some(text(name)),
         Pattern::Regex(_) => None,
     });
     let names: Vec<String> = names.collect::<Option<_>>().unwrap_or_default();
     let parts = [
         member,
-        names.join(" or "),
+        // With `or`, each name would double the time that PuppetDB 7 takes to parse the query.
+        if names.is_empty() {
+            String::new()
+        } else {
+            format!("certname in [{}]", names.join(", "))
+        },
         joined(filter.class.iter().map(|name| class(name)), " and "),
         joined(filter.agent.iter().map(|name| agent(name)), " and "),
     ];
@@ -42,14 +51,19 @@ fn joined(parts: impl Iterator<Item = String>, operator: &str) -> String {
 }
 
 fn class(name: &str) -> String {
+    let mut may_be_main = true;
     let title = match Pattern::of(name) {
         Pattern::Regex(body) => {
             let body = for_postgres(body.trim_start_matches(ANY_CASE), "^", "$");
             format!("~ {}", text(&format!("{ANY_CASE}{body}")))
         }
-        Pattern::Text(name) => format!("= {}", text(&title(name))),
+        Pattern::Text(name) => {
+            may_be_main = title(name) == "Main";
+            format!("= {}", text(&title(name)))
+        }
     };
-    format!(r#"resources {{type = "Class" and title {title}}}"#)
+    let exception = if may_be_main { NOT_MAIN } else { "" };
+    format!(r#"resources {{type = "Class" and title {title}{exception}}}"#)
 }
 
 /// Returns the title of a class: Puppet capitalises each part of its name.
@@ -153,8 +167,8 @@ mod tests {
         assert_eq!(
             conditions(words),
             [
-                r#"(certname = "n1" or certname = "n2")"#,
-                r#"(resources {type = "Class" and title = "Profile::Web_server"} and resources {type = "Class" and title ~ "(?i)\\yapa[^$]"})"#,
+                r#"(certname in ["n1", "n2"])"#,
+                r#"(resources {type = "Class" and title = "Profile::Web_server"} and resources {type = "Class" and title ~ "(?i)\\yapa[^$]" and !title in ["main", "Main"]})"#,
                 r#"((resources {type = "Class" and title = "Choria::Service"} or resources {type = "Class" and title = "Mcollective::Service"}) and resources {type = "File" and tag = "mcollective_agent_puppet_server"} and resources {type = "File" and tag ~ "^mcollective_agent_.*((?<=^mcollective_agent_)pa|ce(?=_server$)).*_server$"})"#,
             ]
             .join(" and ")
