@@ -2,7 +2,10 @@
 
 mod links;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_admin::{Fault, Report, Severity};
 use antiphon_core::{Alarm, GatewayId, MemberView, RegionId};
@@ -92,7 +95,11 @@ impl Fabric {
     /// Creates the state from the gateways' reports, the best informed first. Rates are computed
     /// from the earlier counts in `before`.
     pub(super) fn new(now: &View, before: &Frames) -> Self {
-        let topology = Topology::new(now.reports().map(|report| &report.core));
+        // The last report of a silent gateway is kept for its details. It is no evidence of a
+        // working link, because the gateway may be dead.
+        let silent: BTreeSet<_> = now.silent.iter().map(|silent| &silent.gateway).collect();
+        let current = now.reports().map(|report| &report.core);
+        let topology = Topology::new(current.filter(|core| !silent.contains(&core.gateway)));
         let reports: BTreeMap<&GatewayId, &Report> =
             now.reports().map(|report| (&report.core.gateway, report)).collect();
         let detail = now.detail();

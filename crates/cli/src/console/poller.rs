@@ -280,8 +280,39 @@ impl All {
 mod tests {
     use std::path::Path;
 
+    use antiphon_core::GatewayId;
+
     use super::*;
-    use crate::source::admin::AdminArgs;
+    use crate::{
+        drawing::LinkState,
+        source::{admin::AdminArgs, target::Target},
+    };
+
+    #[test]
+    fn last_report_of_a_dead_gateway_keeps_no_link_up() {
+        let mut own: Report =
+            serde_json::from_slice(include_bytes!("../../tests/golden/report.json")).unwrap();
+        let is_us = |gateway: &GatewayId| gateway.as_str().starts_with("us-");
+        let mut dead = own.clone();
+        dead.core.gateway = "us-1".parse().unwrap();
+        own.core.links.retain(|link| !is_us(&link.gateway));
+        for member in &mut own.core.gateways {
+            member.route = None;
+            if !is_us(&member.gateway) {
+                member.adjacencies.retain(|peer, _| !is_us(peer));
+            }
+        }
+        let target = Target { gateway: dead.core.gateway.clone(), region: "us".parse().unwrap() };
+        let mut all =
+            All { reports: vec![Arc::new(dead)], silent: Vec::new(), asking: None, next: None };
+
+        all.take(Vec::new(), vec![Silent::new(target, "no route")], own.at);
+
+        assert_eq!(all.reports.len(), 1, "its details are still shown");
+        let fabric = Fabric::new(&view(own, all.reports, all.silent), &Frames::default());
+        let states: Vec<_> = fabric.between("us", "us").iter().map(|link| link.state).collect();
+        assert_eq!(states, [LinkState::Down]);
+    }
 
     #[tokio::test]
     async fn the_pages_show_that_polling_has_ended() {
