@@ -14,7 +14,7 @@ mod broker;
 mod callers;
 mod collectives;
 mod consent;
-mod coverage;
+pub(crate) mod coverage;
 mod dial_advice;
 pub mod docs;
 pub mod document;

@@ -92,7 +92,7 @@ fn is_read(evidence: &Evidence, region: &str) -> bool {
 }
 
 /// Returns true if every server of the region's broker listed its nodes.
-pub(super) fn is_listed(evidence: &Evidence, region: &str) -> bool {
+pub(crate) fn is_listed(evidence: &Evidence, region: &str) -> bool {
     is_read(evidence, region) && evidence.servers_of(region).all(|server| server.nodes.is_some())
 }
 

@@ -38,7 +38,7 @@ pub(super) enum Scope {
 type Place = (String, String);
 
 /// Queries the monitoring ports that gateways name, in parallel. `tls` is used for `https` URLs.
-/// The servers of the remaining regions are read by their own gateways.
+/// The servers that this machine cannot or should not reach are read by their own gateways.
 pub(super) async fn look(
     evidence: &mut Evidence,
     gateway: &AdminConnection,
@@ -59,31 +59,61 @@ pub(super) async fn look(
     evidence.servers = servers;
 }
 
-/// Asks one gateway of each region from which no server was `read`. Those of 0.1.0 decline.
+/// Returns the servers that gateways can read, and that this command has not `read`. Gateways of 0.1.0
+/// decline.
 async fn ask_gateways(
     evidence: &Evidence,
     gateway: &AdminConnection,
     read: &[ServerFacts],
 ) -> Vec<ServerFacts> {
-    let mut covered: BTreeSet<&str> = read.iter().map(|server| server.region.as_str()).collect();
-    let mut targets = Vec::new();
-    for GatewayAnswer { report, .. } in &evidence.asked {
-        let can_read = report.core.broker.up && !report.daemon.settings.monitors.is_empty();
-        if can_read && covered.insert(report.core.region.as_str()) {
-            targets.push(Target::of(&report.core));
-        }
-    }
     let patience = with_travel(PATIENCE, evidence.slowest_round_trip());
-    let asking = source::ask_all(gateway, targets, |gateway, target| async move {
+    let asking = source::ask_all(gateway, readers(evidence, read), |gateway, target| async move {
         gateway.ask(&target, &ServersQuery, patience).await
     });
     let mut servers = Vec::new();
     for answer in asking.await.map(|(answers, _)| answers).unwrap_or_default() {
-        let in_region = |server| ServerFacts { region: answer.region.to_string(), ..server };
-        servers.extend(answer.content.into_iter().take(REPORTED_MAX).map(in_region));
+        let reported = answer.content.into_iter().take(REPORTED_MAX);
+        let reported = reported.map(|server| ServerFacts {
+            region: answer.region.to_string(),
+            error: server.error.as_ref().map(|error| format!("{error} (at {})", answer.gateway)),
+            ..server
+        });
+        // One gateway's own duplicates stay, because they reveal a load balancer.
+        let is_new =
+            |server: &ServerFacts| !read.iter().chain(&servers).any(|it| is_same(it, server));
+        let new: Vec<_> = reported.filter(is_new).collect();
+        servers.extend(new);
     }
     servers.sort_by(|one, other| (&one.region, &one.url).cmp(&(&other.region, &other.url)));
     servers
+}
+
+/// Returns the gateways to ask, so that each monitoring port is read once. Choria opens these ports
+/// only on loopback, where the same URL means a different server at each gateway.
+fn readers(evidence: &Evidence, read: &[ServerFacts]) -> Vec<Target> {
+    let mut covered: BTreeSet<_> =
+        read.iter().map(|server| (server.region.as_str(), &server.url)).collect();
+    let mut targets = Vec::new();
+    for GatewayAnswer { report, local, .. } in &evidence.asked {
+        if !report.core.broker.up {
+            continue;
+        }
+        let mut reads_more = false;
+        for url in &report.daemon.settings.monitors {
+            let is_on_its_host = !local && is_loopback(url);
+            reads_more |= is_on_its_host || covered.insert((report.core.region.as_str(), url));
+        }
+        if reads_more {
+            targets.push(Target::of(&report.core));
+        }
+    }
+    targets
+}
+
+fn is_same(server: &ServerFacts, other: &ServerFacts) -> bool {
+    let has_same_name = !server.name.is_empty() && server.name == other.name;
+    let has_same_address = server.url == other.url && !is_loopback(&server.url);
+    server.region == other.region && (has_same_name || has_same_address)
 }
 
 /// Returns true if no monitoring port of the region answers this host, but all answer the region's
@@ -236,6 +266,22 @@ mod tests {
         assert!(!is_closed_here(&evidence, "eu", &[server("a", late), server("b", None)]));
         evidence.asked[0].report.core.interest.complete = false;
         assert!(!is_closed_here(&evidence, "eu", &[server("a", late)]), "nor do gateways");
+    }
+
+    #[test]
+    fn each_gateway_with_a_port_on_loopback_is_asked() {
+        let cluster = |url: &str| {
+            let mut asked = ["eu-1", "eu-2", "eu-3"].map(|name| answer(name, "eu"));
+            asked.iter_mut().for_each(|it| it.report.daemon.settings.monitors = vec![url.into()]);
+            asked[0].local = true;
+            let evidence = Evidence { asked: asked.into(), ..Evidence::default() };
+            let read = ServerFacts { region: "eu".into(), url: url.into(), ..Default::default() };
+            let targets = readers(&evidence, &[read]);
+            targets.iter().map(|target| target.gateway.to_string()).collect::<Vec<_>>()
+        };
+
+        assert_eq!(cluster("http://localhost:8222"), ["eu-2", "eu-3"]);
+        assert!(cluster("http://nats.example.net:8222").is_empty());
     }
 
     #[test]

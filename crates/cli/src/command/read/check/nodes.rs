@@ -1,12 +1,12 @@
 //! Lists of nodes from gateways, for regions without a list from a monitoring port.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use antiphon_admin::nodes::NodesQuery;
 use futures_util::future::join_all;
 
 use crate::{
-    check::Evidence,
+    check::{Evidence, coverage::is_listed},
     source::{
         admin::AdminConnection,
         nodes::{FabricNodes, query},
@@ -17,15 +17,14 @@ use crate::{
 /// The time that a gateway may take for one page of its list, besides the time on the lines.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// Asks gateways for the nodes of each region for which no broker listed any. Brokers that are down
+/// Asks gateways for the nodes of each region in which not every server has listed its own. Brokers that are down
 /// have none.
 pub(super) async fn list(evidence: &mut Evidence, gateway: &AdminConnection) {
     let Some(first) = evidence.asked.first() else { return };
     let core = &first.report.core;
-    let listed = evidence.servers.iter().filter(|server| server.nodes.is_some());
-    let listed: BTreeSet<&str> = listed.map(|server| server.region.as_str()).collect();
     let missing = core.regions.iter().map(|view| view.region.as_str());
-    let missing = missing.filter(|name| !listed.contains(name) && !evidence.broker_is_away(name));
+    let missing =
+        missing.filter(|name| !is_listed(evidence, name) && !evidence.broker_is_away(name));
     // Only connected nodes are of interest.
     let wanted = NodesQuery { absent_since_secs: u64::MAX, ..NodesQuery::default() };
     let patience = with_travel(PATIENCE, evidence.slowest_round_trip());
