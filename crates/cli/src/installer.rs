@@ -17,6 +17,7 @@ pub(crate) mod folder;
 mod known_for;
 mod links;
 mod may_lose;
+mod notes;
 mod plan;
 mod preflight;
 mod read;
@@ -34,17 +35,19 @@ use antiphon_gateway::config::Problems;
 use anyhow::anyhow;
 
 pub(crate) use self::plan::text::regions_section;
+use self::{apply::Written, folder::Folder, notes::Notes, plan::Plan, read::Machine};
 pub use self::{args::Args, copy::stale_copies};
-use self::{folder::Folder, plan::Plan, read::Machine};
-use crate::{
-    Exit, Failure,
-    output::{screen::message, text::clean_line},
-};
+use crate::{Exit, Failure, output::screen::message};
 
 /// The collective of a Choria that configures none.
 const COLLECTIVE_DEFAULT: &str = "mcollective";
 /// The command that changes an installed gateway, before its options.
 const AGAIN: &str = "antiphon config new --install";
+
+/// The error for Ctrl-C.
+#[derive(Debug, thiserror::Error)]
+#[error("interrupted: run the same command again to resume")]
+struct Interrupted;
 
 /// Runs the command. A peer that has no gateway yet is not an error, because one region has to be the
 /// first.
@@ -54,20 +57,57 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     }
     folder::require_root()?;
     let folder = Folder::of_service()?;
-    crate::runtime::runtime()?.block_on(install(args, &folder))
+    crate::runtime::runtime()?.block_on(install(args, &folder)).inspect_err(|failure| {
+        if failure.error.is::<Interrupted>() {
+            message(failure);
+            // A shell stops its script only if the signal itself has ended the command.
+            signal_hook::low_level::emulate_default_handler(signal_hook::consts::SIGINT).ok();
+        }
+    })
 }
 
 async fn install(args: &Args, folder: &Folder) -> Result<Exit, Failure> {
-    let machine = Box::pin(Machine::read(args, folder)).await?;
-    let plan = Plan::make(args, folder, machine)?;
-    Box::pin(preflight::run(args, &plan)).await?;
-
-    Box::pin(apply::enrol::obtain(args, &plan)).await?;
-    let mut written = apply::write(&plan)?;
+    let mut notes = Notes::default();
+    let prepared = Box::pin(prepare(args, folder, &mut notes)).await;
+    let (plan, mut written) = prepared.inspect_err(|_| notes.show_all())?;
     // The difference is printed at once, because the files stay changed if the service fails.
     report::show_difference(&plan, &written);
-    let running = Box::pin(apply::start(&plan, &mut written.config)).await?;
-    Ok(report::show_result(&plan, &written.config, running.as_ref()))
+    let starting = Box::pin(apply::start(&plan, &mut written.config, &mut notes));
+    match unless_interrupted(starting).await {
+        Ok(running) => Ok(report::show_result(&plan, &written.config, running.as_ref(), notes)),
+        Err(failure) => {
+            // The next run finds these settings installed, and no longer explains them.
+            report::show_advice(&plan, &written.config, notes);
+            Err(failure)
+        }
+    }
+}
+
+/// Takes all steps up to writing the files.
+async fn prepare<'a>(
+    args: &Args,
+    folder: &'a Folder,
+    notes: &mut Notes,
+) -> Result<(Plan<'a>, Written), Failure> {
+    let machine = Box::pin(Machine::read(args, folder, notes)).await?;
+    let plan = Plan::make(args, folder, machine)?;
+    Box::pin(preflight::run(args, &plan, notes)).await?;
+    unless_interrupted(Box::pin(apply::enrol::obtain(args, &plan, notes))).await?;
+    let written = apply::write(&plan)?;
+    Ok((plan, written))
+}
+
+/// Turns Ctrl-C during a long step into an error, so that the collected warnings are still printed.
+async fn unless_interrupted<T>(
+    step: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    tokio::select! {
+        biased;
+        Ok(()) = tokio::signal::ctrl_c() => {
+            Err(Failure::unanswered(Interrupted))
+        }
+        result = step => result,
+    }
 }
 
 /// Prints the reasons why a gateway would not start.
@@ -77,10 +117,6 @@ fn show_problems(problems: &Problems) {
     for problem in problems.list().iter().filter(|problem| shown.insert(&problem.reason)) {
         message(format_args!("{}: {}", problem.key, problem.reason));
     }
-}
-
-fn warn(text: impl Display) {
-    message(clean_line(&format!("{text} (warning)")));
 }
 
 /// Returns the error for a value that the operator must give or correct.

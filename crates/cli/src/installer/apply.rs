@@ -19,10 +19,11 @@ use super::{
     copy::{put_all, read_all},
     folder::{self, Role, ca_name, crl_name, is_named_in},
     links::{self, Link, POLL},
+    notes::Notes,
     plan::{Plan, Run},
     read::peering::Peering,
     removal::{hosts_by_region, plain_host},
-    retired, warn,
+    retired,
 };
 use crate::{
     Failure,
@@ -124,6 +125,7 @@ fn write_config(plan: &Plan<'_>, text: &str) -> Result<(), Failure> {
 pub(crate) async fn start(
     plan: &Plan<'_>,
     config: &mut Config,
+    notes: &mut Notes,
 ) -> Result<Option<Running>, Failure> {
     let reload = Box::pin(service::start(plan, config)).await?;
     delete_unused(plan, config)?;
@@ -131,18 +133,18 @@ pub(crate) async fn start(
         Ok(gateway) => gateway,
         // Only with --peer does the exit code promise anything about links.
         Err(error) if plan.peering.is_none() => {
-            warn(error);
+            notes.warn(error);
             return Ok(None);
         }
         Err(error) => return Err(error),
     };
-    Box::pin(forget_removed(plan, &mut gateway)).await?;
+    Box::pin(forget_removed(plan, &mut gateway, notes)).await?;
     let links = match &plan.peering {
         Some(peering) => Box::pin(links::wait(peering, config, &mut gateway)).await?,
         None => Vec::new(),
     };
     Box::pin(settle(&mut gateway, &links)).await?;
-    Box::pin(inherit::follow_siblings(plan, config, &mut gateway)).await?;
+    Box::pin(inherit::follow_siblings(plan, config, &mut gateway, notes)).await?;
     let report = gateway.report().await?;
     let others = match plan.peering.as_ref().filter(|_| !plan.has_list()) {
         Some(peering) => Box::pin(ask_others(peering, &report, &gateway)).await,
@@ -183,7 +185,11 @@ pub(super) fn delete_unused(plan: &Plan<'_>, config: &Config) -> Result<(), Fail
 
 /// Waits until the links with hosts that are no longer admitted have ended, and has their gateways
 /// forgotten.
-async fn forget_removed(plan: &Plan<'_>, gateway: &mut AdminConnection) -> Result<(), Failure> {
+async fn forget_removed(
+    plan: &Plan<'_>,
+    gateway: &mut AdminConnection,
+    notes: &mut Notes,
+) -> Result<(), Failure> {
     if plan.has_list() {
         return Ok(());
     }
@@ -200,7 +206,7 @@ async fn forget_removed(plan: &Plan<'_>, gateway: &mut AdminConnection) -> Resul
             && gateways_on(&removed, &gateway.report().await?).contains_key(name)
         {
             if start.elapsed() > CLOSE_TIMEOUT {
-                warn(format_args!(
+                notes.warn(format_args!(
                     "{name} is still expected ({reason}): run antiphon gateway forget {name}"
                 ));
                 break;

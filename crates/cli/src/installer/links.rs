@@ -57,17 +57,11 @@ impl LinkFailure {
     }
 
     /// Returns the reason with its cure.
-    pub(crate) fn describe(
-        &self,
-        peering: &Peering,
-        region: &RegionId,
-        address: &Endpoint,
-    ) -> String {
+    pub(crate) fn describe(&self, peering: &Peering, region: &RegionId, port: u16) -> String {
         let own = &peering.region;
-        let port = address.port();
         let cure = match self.cause {
             DialCause::UnknownHost => "Correct the spelling in --peer, or add the host to DNS".to_owned(),
-            DialCause::NotListening => format!("No gateway runs there yet. If one does, open port {port} in the firewall"),
+            DialCause::NotListening => return format!("no gateway is running there yet. If one is, open port {port} in the firewall"),
             DialCause::Unreachable => format!("Check that the host is up, and open port {port} between the broker machines in the firewall"),
             DialCause::NotAGateway => "Another program answers there: correct the port in --peer, or leave it out".to_owned(),
             DialCause::OtherCa => {
@@ -75,7 +69,7 @@ impl LinkFailure {
                 let fact = if peering.options.own_cas.contains(region) {
                     format!("The file of --peer-ca is not the CA of {region}")
                 } else {
-                    format!("Region {region} has another CA")
+                    format!("Region {region} has a different CA")
                 };
                 format!("{fact}: run {EXPORT} > {file} there, copy the file here, and give --peer-ca {region}={file}")
             }
@@ -88,7 +82,7 @@ impl LinkFailure {
             DialCause::FabricNames => "Give the same --fabric in all regions".to_owned(),
             DialCause::Other => "Run antiphon check for advice".to_owned(),
         };
-        format!("{address}: {}. {cure}", clean_line(&self.reason))
+        format!("{}. {cure}", clean_line(&self.reason))
     }
 }
 

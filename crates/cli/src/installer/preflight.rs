@@ -10,6 +10,7 @@ use antiphon_https::{dns::LOOK_UP_TIMEOUT, tcp};
 
 use super::{
     Args, links,
+    notes::Notes,
     plan::{Plan, Run, certificates::OwnCertificate},
     read::{peering::Peering, site::Site},
     report::commands,
@@ -21,10 +22,10 @@ use crate::{
 };
 
 /// Fails if the gateway would not work. One with `--join` may be installed before its broker runs.
-pub(super) async fn run(args: &Args, plan: &Plan<'_>) -> Result<(), Failure> {
+pub(super) async fn run(args: &Args, plan: &Plan<'_>, notes: &mut Notes) -> Result<(), Failure> {
     let Some(peering) = &plan.peering else { return Ok(()) };
     let draft = Box::new(plan.check_draft()?);
-    Box::pin(orders::require_kept(plan, &draft)).await?;
+    Box::pin(orders::require_kept(plan, &draft, notes)).await?;
     require_new_peers(peering, &draft).await?;
     let is_switching = plan.own_certificate == OwnCertificate::Switching;
     if is_switching {
@@ -50,8 +51,10 @@ async fn require_new_peers(peering: &Peering, draft: &Config) -> Result<(), Fail
         if let Some(failure) = failure
             && matches!(failure.cause, UnknownHost | NotAGateway | OtherCa | OtherName)
         {
-            let text = failure.describe(peering, region, address);
-            return Err(stop(format_args!("--peer {region}: {text}. Nothing was changed")));
+            let text = failure.describe(peering, region, address.port());
+            return Err(stop(format_args!(
+                "--peer {region}: {address}: {text}. Nothing was changed"
+            )));
         }
     }
     Ok(())

@@ -20,9 +20,10 @@ use super::{
     copy::Sources,
     folder::{self, Folder},
     is_there,
+    notes::Notes,
     record::Record,
     removal::hosts_by_region,
-    stop, warn,
+    stop,
 };
 use crate::Failure;
 
@@ -49,10 +50,14 @@ pub(crate) enum Values {
 }
 
 impl Machine {
-    /// Finds and prints the values.
-    pub(crate) async fn read(args: &Args, folder: &Folder) -> Result<Self, Failure> {
+    /// Finds the values.
+    pub(crate) async fn read(
+        args: &Args,
+        folder: &Folder,
+        notes: &mut Notes,
+    ) -> Result<Self, Failure> {
         let file = folder.file(folder::CONFIG);
-        let before = installed(args, folder)?;
+        let before = installed(args, folder, notes)?;
         let continued = before.as_ref().filter(|_| !args.force);
         let mut previous = None;
         if continued.is_some() && folder.file(folder::RECORD).exists() {
@@ -81,7 +86,8 @@ impl Machine {
                 require_peers_again(args, before)?;
             }
             folder.require_protected()?;
-            let peering = Box::pin(Peering::read(args, folder, previous.zip(continued))).await?;
+            let peering =
+                Box::pin(Peering::read(args, folder, previous.zip(continued), notes)).await?;
             Values::Peering(Box::new(peering))
         } else if continued.is_some() {
             Values::Installed
@@ -96,7 +102,11 @@ impl Machine {
 
 /// Reads the configuration. With `--force`, a damaged one counts as empty, unless that may lose a
 /// section that must be kept.
-fn installed(args: &Args, folder: &Folder) -> Result<Option<DocumentMut>, Failure> {
+fn installed(
+    args: &Args,
+    folder: &Folder,
+    notes: &mut Notes,
+) -> Result<Option<DocumentMut>, Failure> {
     let file = folder.file(folder::CONFIG);
     if !file.exists() {
         return Ok(None);
@@ -119,7 +129,10 @@ fn installed(args: &Args, folder: &Folder) -> Result<Option<DocumentMut>, Failur
             "{error}\n--force keeps [{section}]: correct the file, or move it away to start without that"
         )));
     }
-    warn(format_args!("{} is not valid TOML, so all its settings are dropped", file.display()));
+    notes.warn(format_args!(
+        "{} is not valid TOML, so all its settings are dropped",
+        file.display()
+    ));
     Ok(Some(DocumentMut::new()))
 }
 

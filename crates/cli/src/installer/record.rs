@@ -180,7 +180,7 @@ impl Options {
             {
                 return Err(stop(format_args!(
                     "--peer: {host} would be in both {other} and {region}: name one region for it. \
-                     To move it from that of an earlier run, add --remove {host}",
+                     To move it to another region, add --remove {host}",
                     host = gateway.host()
                 )));
             }

@@ -7,19 +7,19 @@ pub(super) mod difference;
 pub(super) mod steps;
 pub(super) mod unadmitted;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_admin::{DialCause, Fault, Report, Severity};
 use antiphon_gateway::config::Config;
 
 use super::{
-    apply::{Running, Written},
+    apply::{Reload, Running, Written},
     folder,
     links::{Link, LinkState, awaited_region},
+    notes::Notes,
     plan::{Plan, Run},
-    read::peering::Peering,
+    read::peering::{FABRIC_DEFAULT, Peering},
     removal::plain_host,
-    warn,
 };
 use crate::{
     Exit,
@@ -27,13 +27,12 @@ use crate::{
     resource::finding::Finding,
 };
 
-/// Prints the changes of an installed gateway's files, and the warnings about them.
+/// Prints the changes of an installed gateway's files.
 pub(super) fn show_difference(plan: &Plan<'_>, written: &Written) {
     if plan.run != Run::First {
-        message("");
         difference_lines(plan, written).iter().for_each(|line| message(clean_line(line)));
+        message("");
     }
-    plan.warnings.iter().chain(&difference::warnings(plan)).for_each(warn);
 }
 
 pub(super) fn difference_lines(plan: &Plan<'_>, written: &Written) -> Vec<String> {
@@ -53,7 +52,7 @@ pub(super) fn difference_lines(plan: &Plan<'_>, written: &Written) -> Vec<String
         lines.push(format!("No setting has changed in {file}."));
     }
     if !written.updated.is_empty() {
-        lines.push(format!("Updated beside it: {}", human::list(&written.updated)));
+        lines.push(format!("Updated in the same directory: {}", human::list(&written.updated)));
     }
     if plan.run == Run::Afresh && plan.before.to_string() != written.config.text {
         lines.push(format!(
@@ -64,86 +63,166 @@ pub(super) fn difference_lines(plan: &Plan<'_>, written: &Written) -> Vec<String
     lines
 }
 
-/// Prints the state of the gateway. Only its links with the hosts of `--peer` decide the exit code.
-pub(super) fn show_result(plan: &Plan<'_>, config: &Config, running: Option<&Running>) -> Exit {
-    let reload = running.and_then(|running| running.reload.as_ref());
-    let own_changes = difference::changes(plan);
-    let applied = reload.iter().flat_map(|reload| &reload.outcome.changes);
-    for change in applied.filter(|change| !own_changes.contains(change)) {
-        message(clean_line(&format!("With earlier edits, the reload has applied {change}")));
-    }
-    if reload.is_some_and(|reload| reload.outcome.policy_changed) {
-        message("A new policy is in force.");
-    }
-    let antiphon_core::Config { fabric, region, gateway, .. } = &config.core;
-    let follows =
-        plan.sources.as_ref().is_some_and(|sources| !sources.certificate.starts_with(folder::PATH));
-    message(format_args!(
-        "\n{}: gateway {gateway} of region {region} in fabric {fabric} runs{}.",
-        config.file.display(),
-        if follows { ", and follows renewals of its certificate" } else { "" }
-    ));
-    for paragraph in advice::consequences(plan, config) {
-        message(format_args!("\n{paragraph}"));
-    }
-
-    message("");
-    if let (Some(peering), Some(running)) = (&plan.peering, running) {
-        show_links(peering, &running.links);
-        show_unnamed(
-            peering,
-            config,
-            reload.map(|reload| &reload.before).into_iter().chain([&running.report]),
-        );
-        let notes = unadmitted::notes(peering, running);
-        notes.iter().for_each(|note| message(clean_line(note)));
-        steps::describe(peering, running).iter().for_each(message);
-    }
-    message("When all gateways run: antiphon check");
-    advice::warnings(plan, config).iter().for_each(warn);
-    match reload {
-        Some(reload) => reload.outcome.warnings.iter().for_each(warn),
-        None => config.warnings.iter().for_each(warn),
-    }
-    let Some(running) = running else { return Exit::Good };
-    faults(running).iter().for_each(|line| message(clean_line(line)));
-    let mut causes = running.links.iter().filter_map(Link::failure);
+/// Prints the result of a run. Only the links with the hosts of `--peer` decide the exit code.
+pub(super) fn show_result(
+    plan: &Plan<'_>,
+    config: &Config,
+    running: Option<&Running>,
+    notes: Notes,
+) -> Exit {
+    message(result(plan, config, running, notes));
+    let mut causes = running.iter().flat_map(|running| &running.links).filter_map(Link::failure);
     if causes.all(|cause| cause == DialCause::NotListening) { Exit::Good } else { Exit::Problem }
 }
 
-/// Returns a line for each problem of the gateway, and for each region that is not installed yet.
-pub(super) fn faults(Running { report, links, .. }: &Running) -> Vec<String> {
+/// Prints the advice and the warnings about files that were written, although the run has failed.
+pub(super) fn show_advice(plan: &Plan<'_>, config: &Config, notes: Notes) {
+    let text = paragraphs(advice_and_warnings(plan, config, None, notes));
+    if !text.is_empty() {
+        message(format_args!("{text}\n"));
+    }
+}
+
+/// Returns the state of the gateway, the next steps, the new advice and the warnings, in this order.
+pub(super) fn result(
+    plan: &Plan<'_>,
+    config: &Config,
+    running: Option<&Running>,
+    mut notes: Notes,
+) -> String {
+    let mut state = vec![headline(plan, config)];
+    let mut next = Vec::new();
+    state.extend(
+        running
+            .and_then(|running| running.reload.as_ref())
+            .into_iter()
+            .flat_map(|reload| earlier_edits(plan, reload)),
+    );
+    if let (Some(peering), Some(running)) = (&plan.peering, running) {
+        state.extend(link_lines(peering, &running.links, &mut notes));
+        let before = running.reload.as_ref().map(|reload| &reload.before);
+        state.extend(unnamed(peering, config, before.into_iter().chain([&running.report])));
+        next.extend(steps::describe(peering, running));
+        next.extend(
+            unadmitted::notes(peering, running).iter().map(|note| clean_line(note).into_owned()),
+        );
+    }
+    if plan.run != Run::Later || !next.is_empty() || !difference::changes(plan).is_empty() {
+        next.push(last_step(running));
+    }
+    let [advice, warnings] = advice_and_warnings(plan, config, running, notes);
+    paragraphs([state, next, advice, warnings])
+}
+
+fn paragraphs<const N: usize>(paragraphs: [Vec<String>; N]) -> String {
+    let filled = paragraphs.iter().filter(|lines| !lines.is_empty());
+    filled.map(|lines| lines.join("\n")).collect::<Vec<_>>().join("\n\n")
+}
+
+fn headline(plan: &Plan<'_>, config: &Config) -> String {
+    let antiphon_core::Config { fabric, region, gateway, .. } = &config.core;
+    let mut text = format!("Gateway {gateway} is running in region {region}");
+    if fabric.as_str() != FABRIC_DEFAULT {
+        text += &format!(" of fabric {fabric}");
+    }
+    if config.observe.is_some() {
+        text += ", in observe mode";
+    }
+    if plan.run == Run::First {
+        text += &format!(". Its settings are in {}", config.file.display());
+    }
+    text + "."
+}
+
+/// Returns the changes that the operator had made by hand, and that this run has put into effect.
+fn earlier_edits(plan: &Plan<'_>, reload: &Reload) -> Vec<String> {
+    let own_changes = difference::changes(plan);
+    let edits = reload.outcome.changes.iter().filter(|change| !own_changes.contains(change));
+    let edits = edits.map(|edit| {
+        format!("Your earlier edit is now in force: {}", clean_line(&edit.to_string()))
+    });
+    let policy = reload.outcome.policy_changed.then(|| "A new policy is in force.".to_owned());
+    edits.chain(policy).collect()
+}
+
+pub(super) fn last_step(running: Option<&Running>) -> String {
+    const CHECK: &str = "When all gateways are running, run antiphon check.";
+    let Some(Running { report, links, .. }) = running else { return CHECK.to_owned() };
+    let faults = report.faults();
+    let awaited: Vec<_> = faults.iter().filter_map(|fault| awaited_region(fault, links)).collect();
+    let noun = match awaited.len() {
+        0 => return CHECK.to_owned(),
+        1 => "region",
+        _ => "regions",
+    };
+    format!(
+        "{CHECK} Until then, Antiphon's client reports {noun} {} as missing.",
+        human::list(awaited)
+    )
+}
+
+fn advice_and_warnings(
+    plan: &Plan<'_>,
+    config: &Config,
+    running: Option<&Running>,
+    mut notes: Notes,
+) -> [Vec<String>; 2] {
+    let reload = running.and_then(|running| running.reload.as_ref());
+    let edits = reload.map(|reload| reload.outcome.changes.as_slice()).unwrap_or_default();
+    let mut advice = advice::consequences(plan, config, edits);
+    advice.append(&mut notes.details);
+
+    let warnings =
+        [plan.warnings.clone(), difference::warnings(plan), advice::warnings(plan, config)];
+    warnings.iter().flatten().for_each(|warning| notes.warn(warning));
+    match reload {
+        Some(reload) => reload.outcome.warnings.iter().for_each(|warning| notes.warn(warning)),
+        None => config.warnings.iter().for_each(|warning| notes.warn(warning)),
+    }
+    notes.warnings.extend(running.into_iter().flat_map(problems));
+    [advice, notes.warnings]
+}
+
+/// Returns a line for each problem of the gateway. A region that is not installed yet is none.
+pub(super) fn problems(Running { report, links, .. }: &Running) -> Vec<String> {
     let describe = |fault: &Fault<'_>| {
-        if let Some(region) = awaited_region(fault, links) {
-            return Some(format!(
-                "Waiting for {region}. Until it has linked, Antiphon's client reports it as missing."
-            ));
-        }
         let finding = Finding::at(fault, &report.daemon.settings);
-        (finding.severity == Severity::Problem)
-            .then(|| format!("{}: {} (problem)", report.core.gateway, finding.text))
+        (finding.severity == Severity::Problem && awaited_region(fault, links).is_none())
+            .then(|| format!("{}: {} (problem)", report.core.gateway, clean_line(&finding.text)))
     };
     report.faults().iter().filter_map(describe).collect()
 }
 
-fn show_links(peering: &Peering, links: &[Link]) {
+/// Returns a line for each link. The hosts of a region that fail for the same reason share one.
+fn link_lines(peering: &Peering, links: &[Link], notes: &mut Notes) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut failed = BTreeMap::<_, Vec<_>>::new();
     for Link { region, address, state } in links {
         match state {
-            LinkState::Up => message(format_args!("{region}: linked with {address}")),
+            LinkState::Up => lines.push(format!("{region}: linked with {address}")),
             LinkState::Failed(failure) => {
-                let text = failure.describe(peering, region, address);
-                message(format_args!("{region}: not linked with {text}."));
+                let reason = failure.describe(peering, region, address.port());
+                failed.entry((region, reason)).or_default().push(address);
             }
-            LinkState::RemovedByHand => warn(format_args!(
+            LinkState::RemovedByHand => notes.warn(format_args!(
                 "{region}: not linked with {address}, which was removed by hand: to use it, add it to \
                  link.seeds and identity.names again"
             )),
         }
     }
+    lines.extend(failed.into_iter().map(|((region, reason), addresses)| {
+        format!("{region}: not linked with {}: {reason}.", human::list(addresses))
+    }));
+    lines
 }
 
-/// Prints the gateways that are refused, because no option names their hosts.
-fn show_unnamed<'a>(peering: &Peering, config: &Config, reports: impl Iterator<Item = &'a Report>) {
+/// Returns a line for each gateway that is refused, because no option names its host.
+fn unnamed<'a>(
+    peering: &Peering,
+    config: &Config,
+    reports: impl Iterator<Item = &'a Report>,
+) -> Vec<String> {
+    let mut lines = Vec::new();
     let named = || config.naming.names.values().flatten();
     let mut shown = BTreeSet::new();
     let faults =
@@ -155,7 +234,8 @@ fn show_unnamed<'a>(peering: &Peering, config: &Config, reports: impl Iterator<I
             && shown.insert(host)
         {
             let finding = Finding::at(&fault, &report.daemon.settings);
-            message(format_args!("This gateway {}", clean_line(&finding.text)));
+            lines.push(format!("This gateway {}", clean_line(&finding.text)));
         }
     }
+    lines
 }

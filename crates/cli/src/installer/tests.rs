@@ -7,6 +7,7 @@ mod monitors;
 mod next_steps;
 mod one_region;
 mod renames;
+mod screen;
 mod sequences;
 mod trust;
 mod without_peer;
@@ -21,6 +22,7 @@ use tempfile::TempDir;
 use super::{
     Args, apply,
     folder::{self, Folder},
+    notes::Notes,
     plan::Plan,
     read,
     report::{self, advice, commands, difference},
@@ -127,7 +129,8 @@ impl Machine {
         let matches =
             command.try_get_matches_from(line.split_whitespace()).map_err(Failure::usage)?;
         let args = Args::from_arg_matches(&matches).unwrap();
-        let machine = Box::pin(read::Machine::read(&args, &self.folder)).await?;
+        let machine =
+            Box::pin(read::Machine::read(&args, &self.folder, &mut Notes::default())).await?;
         Plan::make(&args, &self.folder, machine)
     }
 
@@ -148,7 +151,7 @@ impl Machine {
         ];
         Outcome {
             difference: report::difference_lines(&plan, &written),
-            consequences: advice::consequences(&plan, &written.config).join("\n"),
+            consequences: advice::consequences(&plan, &written.config, &[]).join("\n"),
             warnings: warnings.concat().join("\n"),
             config: written.config,
         }

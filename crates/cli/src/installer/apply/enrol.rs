@@ -15,15 +15,13 @@ use crate::{
         Args,
         args::{self, PUPPET_PORT},
         folder::{self, Folder, Role},
+        notes::Notes,
         plan::{
             Plan,
             certificates::{PRIVILEGED_SUFFIX, Request},
         },
-        read::{
-            peering::Peering,
-            site::{Found, show},
-        },
-        stop, warn,
+        read::{peering::Peering, site::Found},
+        stop,
     },
     output::{human, screen::message, text::clean_line},
 };
@@ -46,23 +44,25 @@ struct Waiting<'a> {
 }
 
 /// Submits the requests of a plan, and waits until all certificates are in their pending files.
-pub(crate) async fn obtain(args: &Args, plan: &Plan<'_>) -> Result<(), Failure> {
+pub(crate) async fn obtain(args: &Args, plan: &Plan<'_>, notes: &mut Notes) -> Result<(), Failure> {
     let Some(peering) = plan.peering.as_deref().filter(|_| !plan.requests.is_empty()) else {
         return Ok(());
     };
     let Found { value: address, source } = ca_address(peering)?;
-    show("puppet ca", &address, &source);
+    notes.value("puppet ca", &address, &source);
     let trust = TrustBundle::from_file(&peering.site.sources.ca).map_err(Failure::usage)?;
     let ca = PuppetCa::new(address.to_string(), &trust);
     let enrolment = Enrolment { folder: plan.folder, peering, address, ca };
     let mut waiting = Vec::new();
     for request in &plan.requests {
-        waiting.extend(enrolment.submit(request).await?);
+        waiting.extend(enrolment.submit(request, notes).await?);
     }
     if waiting.is_empty() {
         return Ok(());
     }
     let wait = args.peers.wait.unwrap_or(WAIT_DEFAULT);
+    // The operator should see whose callers the key will serve before signing it.
+    notes.details.drain(..).for_each(message);
     enrolment.show_requests(&waiting, wait);
     enrolment.wait_for(waiting, wait).await
 }
@@ -70,7 +70,11 @@ pub(crate) async fn obtain(args: &Args, plan: &Plan<'_>) -> Result<(), Failure> 
 impl Enrolment<'_> {
     /// Submits a request, with the key of an interrupted run if there is one. Returns it unless it is
     /// signed.
-    async fn submit<'r>(&self, request: &'r Request) -> Result<Option<Waiting<'r>>, Failure> {
+    async fn submit<'r>(
+        &self,
+        request: &'r Request,
+        notes: &mut Notes,
+    ) -> Result<Option<Waiting<'r>>, Failure> {
         let pending = self.folder.file(request.pending_key());
         let key = if pending.exists() {
             String::from_utf8_lossy(&folder::read(&pending)?).into_owned()
@@ -92,9 +96,9 @@ impl Enrolment<'_> {
             return Ok(Some(Waiting { request, signing }));
         };
         if request.is_privileged() {
-            warn(format_args!(
-                "The CA at {} has signed {} by autosign. So anybody who reaches this CA can get such a \
-                 name, and with it command every node of {}: exclude privileged names from autosign",
+            notes.warn(format_args!(
+                "the CA at {} has autosigned {}, so anybody who reaches this CA can get a privileged \
+                 certificate, and command every node of {} with it: exclude privileged names from autosign",
                 self.address, request.name, self.peering.region
             ));
         }
@@ -127,16 +131,17 @@ impl Enrolment<'_> {
 
     fn show_requests(&self, waiting: &[Waiting<'_>], wait: Duration) {
         let Peering { region, options, site, .. } = self.peering;
-        message("");
         for Waiting { request, signing } in waiting {
             if request.is_privileged() {
                 message(format_args!(
-                    "The gateway has made a key to vouch for callers of {}. Once it is signed, this key \
+                    "The gateway has created a key to vouch for callers of {}. Once it is signed, this key \
                      can command every node of {region}. It stays on this machine.",
                     human::list(&options.own_cas)
                 ));
             } else {
-                message("The gateway has made a key of its own, for its links and its broker.");
+                message(
+                    "The gateway has created its own key, for its links and its broker connection.",
+                );
             }
             message(format_args!("  {}  (SHA256)  {}", request.name, signing.fingerprint()));
         }
@@ -156,7 +161,7 @@ impl Enrolment<'_> {
         }
         let wait = humantime::format_duration(wait);
         message(format_args!(
-            "Waiting up to {wait}. After an interruption, the same command resumes."
+            "Waiting up to {wait}. If this is interrupted, run the same command again.\n"
         ));
     }
 

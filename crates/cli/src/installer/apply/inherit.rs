@@ -20,9 +20,10 @@ use crate::{
         known_for,
         links::{self, POLL},
         may_lose,
+        notes::Notes,
         plan::{Plan, Run},
     },
-    output::screen::message,
+    output::human,
     source::{admin::AdminConnection, siblings},
 };
 
@@ -109,6 +110,7 @@ pub(super) async fn follow_siblings(
     plan: &Plan<'_>,
     config: &mut Config,
     gateway: &mut AdminConnection,
+    notes: &mut Notes,
 ) -> Result<(), Failure> {
     let folder = plan.folder;
     let mut pending = Shared::ALL.to_vec();
@@ -126,33 +128,34 @@ pub(super) async fn follow_siblings(
         for setting in &pending {
             setting.adopt(&mut document, config, &answers);
         }
-        Box::pin(replace_config(plan, &document.to_string(), config, gateway)).await?;
+        Box::pin(replace_config(plan, &document.to_string(), config, gateway, notes)).await?;
     } else if accepts_us || rejects_us {
-        message(format_args!(
-            "\nThe siblings are not linked yet. If they have other settings for transit, \
-             --may-lose or --known-for, take these over once they are: {AGAIN}"
+        notes.detail(format_args!(
+            "The other gateways of this region are not linked with this one yet. Once they are, run \
+             {AGAIN} to copy their settings for transit, --may-lose and --known-for."
         ));
         return Ok(());
     }
     pending.iter().try_for_each(|setting| folder.remove(setting.pending_file()))
 }
 
-/// Puts a text into effect and prints its changes, unless it has the planned settings.
+/// Puts a text into effect and notes its changes, unless it has the planned settings.
 async fn replace_config(
     plan: &Plan<'_>,
     text: &str,
     config: &mut Config,
     gateway: &mut AdminConnection,
+    notes: &mut Notes,
 ) -> Result<(), Failure> {
     let changes = config::changes(&plan.document.to_string(), text).unwrap_or_default();
     if changes.is_empty() {
         return Ok(());
     }
     plan.folder.edit(folder::CONFIG, text)?;
-    message("\nAs at the running siblings:");
-    for change in &changes {
-        message(format_args!("  {change}"));
-    }
+    notes.detail(format_args!(
+        "Copied from the other gateways of this region: {}",
+        human::list(&changes)
+    ));
     *config = config::check(&config.file).map_err(Failure::usage)?;
     Box::pin(service::reload(gateway)).await?;
     Ok(())

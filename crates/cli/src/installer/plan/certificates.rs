@@ -135,7 +135,7 @@ impl Plan<'_> {
             ));
         }
         if was_used {
-            self.warnings.push("the gateway has a copy of the agent's key again: to end that, give --own-certificate".to_owned());
+            self.warnings.push("the gateway has a copy of the agent's key again: to avoid that, add --own-certificate".to_owned());
         }
         Ok(OwnCertificate::Unused)
     }

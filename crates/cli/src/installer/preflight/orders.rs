@@ -9,16 +9,21 @@ use crate::{
     Failure,
     installer::{
         document::{get, texts},
+        notes::Notes,
         plan::Plan,
         rename::Rename,
-        stop, warn,
+        stop,
     },
     output::human,
     source::admin::AdminArgs,
 };
 
 /// Fails if a host that the run renames would escape an order of the running gateway.
-pub(super) async fn require_kept(plan: &Plan<'_>, draft: &Config) -> Result<(), Failure> {
+pub(super) async fn require_kept(
+    plan: &Plan<'_>,
+    draft: &Config,
+    notes: &mut Notes,
+) -> Result<(), Failure> {
     let renames = plan.renames();
     if renames.is_empty() {
         return Ok(());
@@ -26,13 +31,16 @@ pub(super) async fn require_kept(plan: &Plan<'_>, draft: &Config) -> Result<(), 
     match Box::pin(orders(plan, draft)).await {
         Some(orders) => {
             renames.iter().try_for_each(|rename| check(rename, &orders))?;
-            renames.iter().flat_map(|rename| orphaned_halts(rename, &orders)).for_each(warn);
+            renames
+                .iter()
+                .flat_map(|rename| orphaned_halts(rename, &orders))
+                .for_each(|halt| notes.warn(halt));
             Ok(())
         }
         None => {
-            warn(
-                "cannot ask the gateway for its halts. One between regions ends with their names: \
-                 see antiphon halt list",
+            notes.warn(
+                "cannot ask the gateway for its halts. A halt between two regions ends if one of them is \
+                 renamed: see antiphon halt list",
             );
             Ok(())
         }

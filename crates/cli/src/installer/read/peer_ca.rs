@@ -12,12 +12,12 @@ use antiphon_identity::{
 use antiphon_text::Text;
 use tempfile::{NamedTempFile, TempPath};
 
-use super::site::show;
 use crate::{
     Failure,
     identity::files::issuing_cas,
     installer::{
         folder::{self, FileCopy, Folder, Role, ca_name, crl_name},
+        notes::Notes,
         record::Record,
         retired, stop,
     },
@@ -45,12 +45,13 @@ pub(crate) struct PeerCa {
 }
 
 impl PeerCa {
-    /// Reads and prints the CA of a region, from the `given` file or else from the folder.
+    /// Reads the CA of a region, from the `given` file or else from the folder.
     pub(crate) fn read(
         region: &RegionId,
         given: Option<&Path>,
         folder: &Folder,
         previous: Option<&Record>,
+        notes: &mut Notes,
     ) -> Result<Self, Failure> {
         let installed = folder.file(&ca_name(region));
         let ca = std::path::absolute(given.unwrap_or(&installed))?;
@@ -68,13 +69,13 @@ impl PeerCa {
         }
         let bundle =
             TrustBundle::from_pem(content, &ca).map_err(|error| invalid(error.to_string()))?;
-        if let Some(first) = certificates.first() {
-            let value = format!("{}, SHA-256 {}", first.subject, first.leaf.fingerprint);
-            show(&format!("ca of {region}"), value, &ca.display().to_string());
+        let only = only_certificates(content);
+        let is_new = only_certificates(&folder.read_or_empty(&ca_name(region))?) != only;
+        if let Some(first) = certificates.first().filter(|_| is_new) {
+            let (subject, fingerprint) = (&first.subject, &first.leaf.fingerprint);
+            notes.detail(format_args!("CA of {region}: {subject}, SHA-256 {fingerprint}"));
         }
 
-        let certificates = only_certificates(content);
-        let is_new = only_certificates(&folder.read_or_empty(&ca_name(region))?) != certificates;
         // CAs that stay have their newest CRLs in the region's own file. Comparing with other regions
         // too would make a repeated command fail, once one of them has a newer CRL of a common root.
         let stays = !is_new && previous.is_some_and(|last| last.options.own_cas.contains(region));
@@ -82,13 +83,15 @@ impl PeerCa {
         let crls = bundle
             .update_crls(&text, &retired::installed_crls(folder, region.as_str())?, &known)
             .map_err(|error| invalid(format!("{} {error}", ca.display())))?;
-        show_crls(region, &crls.given, &ca);
-        show_crls(region, &crls.kept, &folder.file(&crl_name(region)));
+        if given.is_some() {
+            note_crls(region, &crls.given, &ca, notes);
+            note_crls(region, &crls.kept, &folder.file(&crl_name(region)), notes);
+        }
         Ok(Self {
             region: region.clone(),
             file: ca,
             is_new,
-            certificates: stage(&certificates.unwrap_or_default())?,
+            certificates: stage(&only.unwrap_or_default())?,
             crl: (!crls.pem.is_empty()).then(|| stage(&crls.pem)).transpose()?,
             brings_crl: !crls.given.is_empty(),
             uncovered: crls.uncovered,
@@ -132,10 +135,10 @@ fn with_separate_sections(content: &[u8]) -> String {
     Text::decode(content).content.replace("-----BEGIN ", "\n-----BEGIN ")
 }
 
-fn show_crls(region: &RegionId, lists: &[Revocation], source: &Path) {
+fn note_crls(region: &RegionId, lists: &[Revocation], source: &Path, notes: &mut Notes) {
     for Revocation { issuer, revoked, this_update, .. } in lists {
         let value = format!("{issuer}, made {}, {revoked} revoked", Date(*this_update));
-        show(&format!("crl of {region}"), value, &source.display().to_string());
+        notes.detail(format_args!("CRL of {region}: {value} ({})", source.display()));
     }
 }
 

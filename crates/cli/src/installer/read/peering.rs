@@ -10,7 +10,7 @@ use super::{
     choria::Choria,
     listen,
     peer_ca::{self, PeerCa},
-    site::{Site, show},
+    site::Site,
 };
 use crate::{
     Failure,
@@ -18,6 +18,7 @@ use crate::{
     installer::{
         Args, args, document,
         folder::Folder,
+        notes::Notes,
         record::{Options, Record},
         removal::Removal,
         stop,
@@ -42,11 +43,12 @@ pub(crate) struct Peering {
 }
 
 impl Peering {
-    /// Finds and prints all values. `installed` is the installation that this run changes.
+    /// Finds all values. `installed` is the installation that this run changes.
     pub(crate) async fn read(
         args: &Args,
         folder: &Folder,
         installed: Option<(Record, &DocumentMut)>,
+        notes: &mut Notes,
     ) -> Result<Self, Failure> {
         let removal = match &installed {
             Some((last, document)) => Removal::find(args, last, document)?,
@@ -69,7 +71,7 @@ impl Peering {
             choria.require_no_obstacle()?;
         }
         let known = previous.as_ref().map(|last| last.certnames.clone()).unwrap_or_default();
-        let site = Box::pin(Site::find(choria, &options, &known)).await?;
+        let site = Box::pin(Site::find(choria, &options, &known, notes)).await?;
         require_other_hosts(&site, &options, &removal)?;
         if args.peers.own_certificate {
             options.own_certificates.insert(site.host.clone());
@@ -100,8 +102,8 @@ impl Peering {
             removal,
             previous,
         };
-        peering.show_names();
-        peering.read_peer_cas(args, folder)?;
+        peering.note_names(notes);
+        peering.read_peer_cas(args, folder, notes)?;
         Ok(peering)
     }
 
@@ -152,26 +154,35 @@ impl Peering {
         }
     }
 
-    fn show_names(&self) {
+    fn note_names(&self, notes: &mut Notes) {
         let Options { fabric, gateway, advertise, .. } = &self.options;
-        show("fabric", self.fabric(), if fabric.is_some() { "--fabric" } else { "the default" });
-        show(
+        notes.value(
+            "fabric",
+            self.fabric(),
+            if fabric.is_some() { "--fabric" } else { "the default" },
+        );
+        notes.value(
             "gateway",
             &self.gateway,
             if gateway.is_some() { "--gateway" } else { "region and host" },
         );
-        show(
+        notes.value(
             "advertise",
             &self.advertise,
             if advertise.is_some() { "--advertise" } else { "the host" },
         );
     }
 
-    fn read_peer_cas(&mut self, args: &Args, folder: &Folder) -> Result<(), Failure> {
+    fn read_peer_cas(
+        &mut self,
+        args: &Args,
+        folder: &Folder,
+        notes: &mut Notes,
+    ) -> Result<(), Failure> {
         for region in &self.options.own_cas {
             let given = args.peers.peer_ca.iter().rfind(|(named, _)| named == region);
             let given = given.map(|(_, file)| file.as_path());
-            let peer = PeerCa::read(region, given, folder, self.previous.as_ref())?;
+            let peer = PeerCa::read(region, given, folder, self.previous.as_ref(), notes)?;
             peer.require_other_than(&self.site.sources.ca)?;
             self.peer_cas.push(peer);
         }

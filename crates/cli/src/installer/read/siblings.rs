@@ -22,8 +22,7 @@ use super::{
 };
 use crate::{
     Failure,
-    installer::{args, record::Certnames, stop},
-    output::screen::message,
+    installer::{args, notes::Notes, record::Certnames, stop},
 };
 
 const PEERS: &str = "plugin.choria.network.peers";
@@ -43,6 +42,7 @@ pub(crate) struct Probe<'a> {
 pub(crate) async fn hosts(
     broker: &ChoriaFile,
     own: &str,
+    notes: &mut Notes,
 ) -> Result<Found<BTreeSet<String>>, Failure> {
     if broker.flag("plugin.choria.use_srv") != Some(false) {
         let configured = broker.text("plugin.choria.srv_domain").map(|found| found.value);
@@ -52,8 +52,8 @@ pub(crate) async fn hosts(
             Ok(servers) if servers.is_empty() => {}
             Ok(servers) => return Ok(Found::new(servers.iter().map(host_of).collect(), records)),
             // Choria also falls back to its file, and many sites have no name server for this domain.
-            Err(error) => message(format_args!(
-                "{records}: {error}: if they name other brokers, give --sibling (warning)"
+            Err(error) => notes.warn(format_args!(
+                "{records}: {error}: if they name other brokers, give --sibling"
             )),
         }
     }

@@ -18,10 +18,10 @@ use crate::{
     Failure,
     installer::{
         copy::Sources,
+        notes::Notes,
         record::{Certnames, Options},
         stop,
     },
-    output::{screen::message, text::clean_line},
 };
 
 const CLIENT_PORT: u16 = 4222;
@@ -59,37 +59,30 @@ impl<T> Found<T> {
 }
 
 impl Found<Vec<String>> {
-    /// Prints the values with their source, and returns them.
-    fn shown(self, label: &str) -> Vec<String> {
+    /// Records the values with their source, and returns them.
+    fn noted(self, label: &str, notes: &mut Notes) -> Vec<String> {
         let values = if self.value.is_empty() { "none".to_owned() } else { self.value.join(", ") };
-        show(label, values, &self.source);
+        notes.value(label, values, &self.source);
         self.value
     }
 }
 
-/// Prints a value with its source.
-pub(crate) fn show(label: &str, value: impl Display, source: &str) {
-    // The test harness does not capture messages, and the unit tests make hundreds of runs.
-    if !cfg!(test) {
-        message(clean_line(&format!("{label:<12} {value}  ({source})")));
-    }
-}
-
 impl Site {
-    /// Finds and prints the values. `known` contains the siblings that the last run has found.
+    /// Finds the values. `known` contains the siblings that the last run has found.
     pub(crate) async fn find(
         choria: Choria,
         options: &Options,
         known: &Certnames,
+        notes: &mut Notes,
     ) -> Result<Self, Failure> {
         let puppet = Puppet::default();
-        let sources = Locator { choria: &choria, puppet: &puppet, options }.sources()?;
+        let sources = Locator { choria: &choria, puppet: &puppet, options }.sources(notes)?;
         let own = sources.load().map_err(|error| {
             stop(format_args!(
                 "{error}: get a certificate with puppet ssl bootstrap, or give {FILE_OPTIONS}"
             ))
         })?;
-        let host = host(&own, options)?;
+        let host = host(&own, options, notes)?;
 
         let port = choria.broker.port("plugin.choria.network.client_port", CLIENT_PORT)?;
         let servers = match options.servers.clone() {
@@ -97,12 +90,12 @@ impl Site {
             // With another machine's server, the loss of either machine would lose messages.
             None => Found::new(vec![format!("tls://{host}:{}", port.value)], &port.source),
         };
-        let servers = servers.shown("broker");
+        let servers = servers.noted("broker", notes);
 
         let mut certnames = known.clone();
         let mut source = "--sibling".to_owned();
         if options.siblings.is_empty() {
-            let mut hosts = siblings::hosts(&choria.broker, &host).await?;
+            let mut hosts = siblings::hosts(&choria.broker, &host, notes).await?;
             hosts.value.retain(|other| *other != host && !options.removed.contains(other));
             let trust = TrustBundle::from_file(&sources.ca).map_err(Failure::usage)?;
             let probe = Probe { own: &own, trust, client_port: port.value };
@@ -113,19 +106,19 @@ impl Site {
             certnames.values().chain(options.named_siblings()).cloned().collect();
         // An alias may have led to this machine.
         siblings.retain(|name| !has_name(&own, name) && !options.removed.contains(name));
-        Found::new(Vec::from_iter(siblings.clone()), source).shown("siblings");
+        Found::new(Vec::from_iter(siblings.clone()), source).noted("siblings", notes);
 
         let collectives = match options.collectives.clone() {
             Some(collectives) => Found::new(collectives, "--collective"),
             None => choria.collectives(),
         };
-        let collectives = collectives.shown("collectives");
+        let collectives = collectives.noted("collectives", notes);
         let monitors = match options.monitors.clone() {
             Some(monitors) if monitors.is_empty() => Found::new(monitors, "--no-monitors"),
             Some(monitors) => Found::new(monitors, "--monitor"),
             None => monitors(&choria, &host, &siblings)?,
         };
-        let monitors = monitors.shown("monitors");
+        let monitors = monitors.noted("monitors", notes);
         let mut aliases = own.leaf().dns_names.clone();
         aliases.retain(|name| !name.eq_ignore_ascii_case(&host));
         Ok(Self {
@@ -153,7 +146,7 @@ fn has_name(own: &Credentials, host: &str) -> bool {
 }
 
 /// Returns the name by which other gateways recognise this machine's certificate.
-fn host(own: &Credentials, options: &Options) -> Result<String, Failure> {
+fn host(own: &Credentials, options: &Options, notes: &mut Notes) -> Result<String, Failure> {
     let certname = siblings::certname(own.leaf()).ok_or_else(|| {
         stop(format_args!(
             "the certificate contains no DNS name: renew it, because today's Puppet CA adds one, or \
@@ -169,7 +162,7 @@ fn host(own: &Credentials, options: &Options) -> Result<String, Failure> {
         }
         None => Found::new(certname, "the certificate"),
     };
-    show("host", &found.value, &found.source);
+    notes.value("host", &found.value, &found.source);
     Ok(found.value)
 }
 
@@ -211,14 +204,15 @@ struct Locator<'a> {
 }
 
 impl Locator<'_> {
-    fn sources(&self) -> Result<Sources, Failure> {
+    fn sources(&self, notes: &mut Notes) -> Result<Sources, Failure> {
         let Options { certificate, key, ca, .. } = self.options;
-        let certificate = self.file("certificate", certificate.clone(), || {
+        let certificate = self.file("certificate", certificate.clone(), notes, || {
             Ok(format!("certs/{}.pem", self.identity()?))
         })?;
-        let key =
-            self.file("key", key.clone(), || Ok(format!("private_keys/{}.pem", self.identity()?)))?;
-        let ca = self.file("ca", ca.clone(), || Ok("certs/ca.pem".to_owned()))?;
+        let key = self.file("key", key.clone(), notes, || {
+            Ok(format!("private_keys/{}.pem", self.identity()?))
+        })?;
+        let ca = self.file("ca", ca.clone(), notes, || Ok("certs/ca.pem".to_owned()))?;
 
         // A CA that is not in an agent's ssldir has no usual place for its CRL.
         let ssldir = if ca.ends_with("certs/ca.pem") { ca.ancestors().nth(2) } else { None };
@@ -229,16 +223,17 @@ impl Locator<'_> {
             None => Found::new(usual, "beside the CA"),
         };
         let shown = crl.value.as_ref().map(|file| file.display().to_string());
-        show("crl", shown.as_deref().unwrap_or("none"), &crl.source);
+        notes.value("crl", shown.as_deref().unwrap_or("none"), &crl.source);
         Ok(Sources { certificate, key, ca, crl: crl.value, owners: None })
     }
 
-    /// Finds and prints a file. `name` is that of its option, and of its setting for Choria's
+    /// Finds a file. `name` is that of its option, and of its setting for Choria's
     /// security provider `file`.
     fn file(
         &self,
         name: &str,
         given: Option<PathBuf>,
+        notes: &mut Notes,
         in_ssldir: impl FnOnce() -> Result<String, Failure>,
     ) -> Result<PathBuf, Failure> {
         let broker = &self.choria.broker;
@@ -261,7 +256,7 @@ impl Locator<'_> {
             };
             Found::new(PathBuf::from(ssldir.value).join(in_ssldir()?), ssldir.source)
         };
-        show(name, found.value.display(), &found.source);
+        notes.value(name, found.value.display(), &found.source);
         if found.value.is_relative() {
             return Err(stop(format_args!(
                 "{}: the path is not absolute: give --{name}",

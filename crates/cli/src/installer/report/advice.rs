@@ -1,30 +1,66 @@
 //! The consequences of the configuration that is in force.
 
+use antiphon_admin::KeyChange;
 use antiphon_gateway::config::{Config, Teams};
 
-use super::{callers, commands};
+use super::{callers, commands, difference};
 use crate::{
     installer::{
         AGAIN, folder, may_lose,
         plan::{Plan, Run, certificates::OwnCertificate},
         read::peering::Peering,
+        removal::hosts_by_region,
     },
     output::human,
 };
 
-/// Returns the paragraphs that explain what the gateway does for the region.
-pub(crate) fn consequences(plan: &Plan<'_>, config: &Config) -> Vec<String> {
+/// The number of regions, including this one, from which transit has an effect.
+const TRANSIT_REGIONS_MIN: usize = 3;
+const FEDERATION_BROKER: &str = "This machine runs a Federation Broker, which keeps serving federated \
+    clients. Halts and policies do not apply to their requests: see docs/migrate.md";
+
+/// Returns the paragraphs that explain what the gateway does for the region. A later run explains only
+/// the settings that it has changed, or that it has put into effect as `edits` of the operator.
+pub(crate) fn consequences(plan: &Plan<'_>, config: &Config, edits: &[KeyChange]) -> Vec<String> {
+    let changes = difference::changes(plan);
+    let is_new = |sections: &[&str]| {
+        let mut keys = changes.iter().chain(edits).map(|change| &change.key);
+        plan.run != Run::Later || keys.any(|key| sections.iter().any(|it| key.starts_with(it)))
+    };
+    let regions = config.naming.names.len();
+    let regions_before = hosts_by_region(&plan.before).len();
+
     let mut paragraphs = Vec::new();
-    if let Some(peering) = &plan.peering {
-        paragraphs.extend(broker(peering, config));
+    if is_new(&["export", "observe", "policy"]) || regions != regions_before && !plan.has_list() {
+        paragraphs.push(reach(plan, config));
     }
-    paragraphs.extend(callers::describe(plan, config));
-    paragraphs.push(reach(plan, config));
-    if plan.run != Run::Later || plan.orders_transit {
+    // Transit has no effect until there are two other regions.
+    let may_carry = regions >= TRANSIT_REGIONS_MIN || plan.has_list() || plan.peering.is_none();
+    let begins_to_matter = regions >= TRANSIT_REGIONS_MIN && regions_before < TRANSIT_REGIONS_MIN;
+    if plan.orders_transit || begins_to_matter || may_carry && is_new(&["transit"]) {
         paragraphs.push(transit(config));
     }
-    if plan.run != Run::Later || plan.orders_may_lose {
+    if plan.orders_may_lose || is_new(&["nodes.may_lose"]) {
         paragraphs.extend(lost_nodes(config));
+    }
+    if is_new(&["vouch"]) {
+        paragraphs.extend(callers::describe(plan, config));
+    }
+    if let Some(peering) = &plan.peering {
+        if is_new(&["federation"]) && peering.site.choria.has_federation_broker() {
+            paragraphs.push(FEDERATION_BROKER.to_owned());
+        }
+        // Unless the operator has chosen to do without monitors, a step remains to be taken.
+        let is_chosen = peering.options.monitors.is_some() && !is_new(&["broker.monitors"]);
+        if config.broker.monitors.is_empty() && !is_chosen {
+            paragraphs.push(no_monitors(peering));
+        }
+        if plan.run != Run::Later {
+            paragraphs.push(broker(peering));
+        }
+    }
+    if plan.run != Run::Later {
+        paragraphs.extend(followed_certificate(plan));
     }
     paragraphs.extend(own_certificate(plan));
     paragraphs
@@ -55,24 +91,35 @@ pub(crate) fn warnings(plan: &Plan<'_>, config: &Config) -> Vec<String> {
     warnings
 }
 
-fn broker(peering: &Peering, config: &Config) -> Vec<String> {
-    let mut paragraphs = Vec::new();
-    if config.broker.monitors.is_empty() {
-        paragraphs.push(format!(
-            "The gateway has no monitors. So clients cannot name the nodes that they miss here, requests \
-             for single nodes of other regions come here too, and requests to service agents stay in \
-             their region. To change that, {}",
-            cure_for_no_monitors(peering)
-        ));
+fn broker(Peering { site, .. }: &Peering) -> String {
+    let mut text = format!("The gateway uses the broker {}", human::list(&site.servers));
+    if !site.monitors.is_empty() {
+        text += &format!(", and reads its node list from {}", human::list(&site.monitors));
     }
-    if peering.site.choria.has_federation_broker() {
-        paragraphs.push(
-            "This machine runs a Federation Broker, so federated clients are left to it. Their \
-             requests pass no halt or policy: see docs/migrate.md"
-                .to_owned(),
-        );
+    if !site.siblings.is_empty() {
+        text += &format!(". The cluster also includes {}", human::list(&site.siblings));
     }
-    paragraphs
+    text + "."
+}
+
+fn followed_certificate(plan: &Plan<'_>) -> Option<String> {
+    let certificate = &plan.sources.as_ref()?.certificate;
+    (!certificate.starts_with(folder::PATH)).then(|| {
+        format!(
+            "Its certificate is {}, and it picks up renewals automatically.",
+            certificate.display()
+        )
+    })
+}
+
+fn no_monitors(peering: &Peering) -> String {
+    format!(
+        "The gateway cannot list this region's nodes, because it has no monitoring endpoint to read. So \
+         clients cannot name the nodes that they miss here, requests \
+         for nodes of other regions come here too, and requests to service agents stay in their region. \
+         To fix that, {}",
+        cure_for_no_monitors(peering)
+    )
 }
 
 fn cure_for_no_monitors(peering: &Peering) -> String {
@@ -91,9 +138,7 @@ fn reach(plan: &Plan<'_>, config: &Config) -> String {
         _ if plan.has_list() || plan.peering.is_none() => "all regions",
         1 => {
             return format!(
-                "No other region is joined, so no request crosses. Antiphon's client asks the \
-                 gateway which nodes a command has missed.\n  \
-                 To join a region:  {AGAIN} --peer REGION=HOST"
+                "No other region is joined yet. To join one, run: {AGAIN} --peer REGION=HOST"
             );
         }
         2 => "both regions",
@@ -103,8 +148,8 @@ fn reach(plan: &Plan<'_>, config: &Config) -> String {
     let forwarded = &config.export - &observed;
     if forwarded.is_empty() {
         return format!(
-            "The gateway only observes: antiphon observe shows what would cross. To let requests \
-             run in {regions}, with or without a filter, run at each gateway:\n  {AGAIN} --forward"
+            "The gateway forwards nothing yet, and antiphon observe shows what it would forward. To let \
+             requests run in {regions}, even those with a filter, run on each broker:\n  {AGAIN} --forward"
         );
     }
     let used = plan.peering.iter().flat_map(|peering| peering.site.choria.collectives().value);
@@ -115,7 +160,7 @@ fn reach(plan: &Plan<'_>, config: &Config) -> String {
         format!("While the regions are linked, requests to {forwarded} run in {regions}")
     } else {
         format!(
-            "Requests to {} stay in their region. Only those to {forwarded} cross",
+            "Requests to {} stay in their region. Only those to {forwarded} go to other regions",
             human::list(local)
         )
     };
@@ -123,11 +168,10 @@ fn reach(plan: &Plan<'_>, config: &Config) -> String {
         text += &format!(", as far as {} allows", file.display());
     }
     format!(
-        "{text}. A filter does not keep a request here: -C web also selects the web servers of other \
-         regions.\n  \
-         To stay in this region:  {}\n  \
-         To observe first or go back, at each gateway:  {AGAIN} --observe\n  \
-         To stop the gateway:  systemctl disable --now antiphon-gateway",
+        "{text}, even with a filter such as -C web.\n  \
+         To keep a request in {}, {}.\n  \
+         To forward nothing for now, run on each broker: {AGAIN} --observe",
+        config.region,
         way_to_stay_local(config)
     )
 }
@@ -136,8 +180,8 @@ fn way_to_stay_local(config: &Config) -> String {
     let region = &config.region;
     if config.federation.contains_key(region.as_str()) {
         format!(
-            "add --federations {region} to the request. Choria's client then needs its usual brokers \
-             in plugin.choria.federation_middleware_hosts"
+            "add --federations {region}. Choria's client then needs its brokers in \
+             plugin.choria.federation_middleware_hosts"
         )
     } else {
         format!("filter by a fact that only its nodes have, such as -F datacenter={region}")
@@ -145,48 +189,50 @@ fn way_to_stay_local(config: &Config) -> String {
 }
 
 fn transit(config: &Config) -> String {
+    let region = &config.region;
     if !config.transit {
         return format!(
-            "Transit is off: this region carries no messages between others, even if their line fails. \
-             To allow that, at each of its gateways: {AGAIN} --transit"
+            "Transit is off: {region} does not relay messages between other regions, even if their WAN \
+             link fails. To turn it on, run on each broker of {region}: {AGAIN} --transit"
         );
     }
     let others = match config.policy.teams {
-        Teams::One => "others",
-        Teams::Separate => "others that accept it as a carrier",
+        Teams::One => "other regions",
+        Teams::Separate => "other regions that allow it",
     };
     format!(
-        "Transit is on: this region carries messages between {others}, such as when their line fails. \
-         To end that, at each of its gateways: {AGAIN} --no-transit"
+        "Transit is on: {region} relays messages between {others}, for example if their WAN link fails. \
+         To turn it off, run on each broker of {region}: {AGAIN} --no-transit"
     )
 }
 
 fn lost_nodes(config: &Config) -> Option<String> {
-    let percent = config.may_lose_percent?;
+    let (percent, region) = (config.may_lose_percent?, &config.region);
     Some(if config.broker.monitors.is_empty() {
-        "Without monitors, this gateway cannot notice that the region loses nodes.".to_owned()
+        "Without a monitoring endpoint, the gateway cannot notice that the region loses nodes."
+            .to_owned()
     } else if percent == may_lose::ALL {
-        "This region may suddenly lose any number of nodes: commands still exit with 0.".to_owned()
+        format!("Commands exit with 0 even if {region} suddenly loses all its nodes.")
     } else {
         format!(
-            "If this region suddenly loses more than {percent}% of its nodes, Antiphon's client exits \
-             with 2. If an autoscaler removes its nodes, run at each of its gateways: {AGAIN} \
-             --may-lose 100%"
+            "Antiphon's client exits with 2 if {region} suddenly loses more than {percent}% of its nodes. \
+             If you autoscale, run on each broker: {AGAIN} --may-lose 100%"
         )
     })
 }
 
 fn own_certificate(plan: &Plan<'_>) -> Option<String> {
     const IN_USE: &str =
-        "The gateway uses a certificate of its own, and has no copy of the agent's key.";
+        "The gateway uses its own certificate, and has no copy of the agent's key.";
     let steps = commands::for_own_certificate(plan, plan.peering.as_deref()?);
     match plan.own_certificate {
         OwnCertificate::Unused => None,
         OwnCertificate::Prepared => Some(format!(
             "The gateway's own certificate is signed, but not used yet. {steps}\n\
-             Then, to switch and to delete the copy of the agent's key, here:\n  {AGAIN} --own-certificate"
+             Then run this here, to switch certificates and delete the copy of the agent's key:\n  {AGAIN} --own-certificate"
         )),
         OwnCertificate::InUse if plan.run == Run::First => Some(format!("{IN_USE} {steps}")),
+        OwnCertificate::InUse if plan.run == Run::Later => None,
         OwnCertificate::Switching | OwnCertificate::InUse => Some(IN_USE.to_owned()),
     }
 }

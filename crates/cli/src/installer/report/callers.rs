@@ -68,12 +68,13 @@ fn admission(plan: &Plan<'_>, config: &Config, entry: &VouchedCallers) -> String
 fn naming(plan: &Plan<'_>, config: &Config, entry: &VouchedCallers) -> String {
     if entry.names.keeps_ids() {
         let mut text = format!(
-            "They keep their names, so the nodes' policies need no change. Namesakes in both regions \
-             are one caller, with the rights that the name has in {}.",
+            "They keep their names, so the nodes' policies need no change. But a caller from there gets \
+             all the rights of the caller with the same name in {}.",
             config.region
         );
         if plan.peering.is_some() && config.policy.teams == Teams::One {
-            text += &format!(" If they can be different people, run: {AGAIN} --separate-teams");
+            text +=
+                &format!(" If one name could belong to two people, run: {AGAIN} --separate-teams");
         }
         return text;
     }

@@ -69,7 +69,10 @@ fn lost_collectives(plan: &Plan<'_>) -> Option<String> {
     let all = lost.iter().chain(&after);
     let command = all.fold(CommandLine::new(AGAIN), |line, name| line.option("--collective", name));
     (!lost.is_empty()).then(|| {
-        format!("requests to {} no longer cross: to keep them, run {command}", human::list(&lost))
+        format!(
+            "requests to {} no longer cross to other regions: to undo that, run {command}",
+            human::list(&lost)
+        )
     })
 }
 
@@ -93,7 +96,7 @@ fn admitted_siblings(plan: &Plan<'_>) -> Option<String> {
     let hosts = Vec::from_iter(&unnamed - &admitted).join(",");
     (!hosts.is_empty()).then(|| {
         format!(
-            "--force admits brokers of this cluster that were refused: to shut them out, run \
+            "--force admits brokers of this cluster that were refused: to block them, run \
              {AGAIN} --remove {hosts}"
         )
     })

@@ -32,7 +32,7 @@ pub(crate) fn describe(peering: &Peering, running: &Running) -> Vec<String> {
     paragraphs.extend(installations);
     if has_order {
         let numbered = (1..).zip(paragraphs).map(|(number, step)| format!("{number}. {step}"));
-        let order = "\nTake these steps in this order, or answers can be lost:".to_owned();
+        let order = "Take these steps in this order, or replies can be lost:".to_owned();
         paragraphs = [order].into_iter().chain(numbered).collect();
     }
     if leaves_region_expected {
@@ -44,13 +44,13 @@ pub(crate) fn describe(peering: &Peering, running: &Running) -> Vec<String> {
     }
     if running.links.iter().any(|link| steps.may_be_uninstalled(link)) {
         paragraphs.push(format!(
-            "If a host in --peer is wrong: {AGAIN} --remove WRONG --peer REGION=RIGHT"
+            "If you gave a wrong host, run here: {AGAIN} --remove WRONG --peer REGION=RIGHT"
         ));
     }
     let linked = linked_addresses(&running.report, &peering.region).len();
     if peering.previous.is_none() && linked < peering.site.siblings.len() {
         paragraphs.push(format!(
-            "Run the same command on each broker machine of {} that has no gateway yet: {}",
+            "Repeat the command that you just ran on the other brokers of {}: {}",
             peering.region,
             human::list(
                 peering.site.siblings.iter().filter(|host| !running.others.contains_key(*host))
@@ -205,7 +205,7 @@ impl<'a> Steps<'a> {
         let mut text = String::new();
         for region in regions.into_iter().filter(|region| !have_one_ca(self.peering, region, at)) {
             text += &format!(
-                "Make this public file on the Puppet Server of {region}, and copy it to the brokers of {at}:\n  {EXPORT} > {}\n",
+                "On the Puppet Server of {region}, create this file, which has no secrets, and copy it to the brokers of {at}:\n  {EXPORT} > {}\n",
                 ca_name(region)
             );
         }

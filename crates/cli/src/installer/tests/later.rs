@@ -80,12 +80,12 @@ async fn force_keeps_policy_audit_and_transit_and_names_other_guards() {
 #[tokio::test]
 async fn warning_covers_filtered_requests_and_shows_how_to_stay_local() {
     for (settings, way) in [
-        ("", "To stay in this region:  add --federations eu"),
-        ("plugin.choria.broker_federation = true", "To stay in this region:  filter by a fact"),
+        ("", "To keep a request in eu, add --federations eu"),
+        ("plugin.choria.broker_federation = true", "To keep a request in eu, filter by a fact"),
     ] {
         let text = Machine::new(settings).run(JOIN).await.consequences;
 
-        assert!(text.contains("mcollective run in both regions. A filter does not keep"), "{text}");
+        assert!(text.contains("mcollective run in both regions, even with a filter"), "{text}");
         assert!(text.contains(way), "{text}");
     }
 }
@@ -119,8 +119,7 @@ async fn separate_teams_renames_beside_an_entry_of_the_operator() {
 #[tokio::test]
 async fn transit_is_the_default_only_of_a_new_installation() {
     let machine = Machine::new("");
-    let first = machine.run(JOIN).await;
-    assert!(first.config.transit && first.consequences.contains("Transit is on"));
+    assert!(machine.install(JOIN).await.transit);
 
     machine.edit(|text| text.replace("[transit]\nallow = true\n", ""));
 

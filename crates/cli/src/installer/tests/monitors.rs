@@ -54,7 +54,9 @@ async fn monitors_stay_off_by_option() {
     let Outcome { config, consequences, .. } = machine.run("").await;
 
     assert!(config.broker.monitors.is_empty());
-    assert!(consequences.contains("--install --monitor"), "{consequences}");
+    assert_eq!(consequences, "", "the operator has chosen that");
+    let first = Machine::new("").run(&format!("{JOIN} --no-monitors")).await.consequences;
+    assert!(first.contains("--install --monitor"), "{first}");
 }
 
 #[tokio::test]

@@ -25,7 +25,7 @@ fn report_with_seeds(seeds: &[&str]) -> Report {
 }
 
 /// Returns a gateway that has links with all peers, except for those of a region without gateways.
-fn running(peering: &Peering, uninstalled: &str) -> Running {
+pub(super) fn running(peering: &Peering, uninstalled: &str) -> Running {
     let links = peering.options.gateways().map(|(region, address)| {
         let state = if region.as_str() == uninstalled {
             LinkState::Failed(LinkFailure { cause: DialCause::NotListening, reason: String::new() })
@@ -156,7 +156,7 @@ async fn steps_supply_the_ca_of_a_new_region_to_the_others() {
 
     let steps = steps::describe(&peering, &running(&peering, "ap"));
 
-    assert!(steps[1].contains("Server of ap, and copy it to the brokers of us"), "{steps:?}");
+    assert!(steps[1].contains("Server of ap") && steps[1].contains("brokers of us"), "{steps:?}");
     assert!(steps[1].ends_with("--peer-ca ap=ap-ca.pem"), "{steps:?}");
     assert!(steps[2].contains("> eu-ca.pem") && steps[2].contains("> us-ca.pem"), "{steps:?}");
 }
@@ -176,19 +176,18 @@ async fn step_for_the_peer_names_an_unusual_port() {
 async fn region_that_is_not_installed_yet_is_awaited_and_no_problem() {
     let machine = Machine::new("");
     let peering = peering(&machine, JOIN).await;
-    for (cause, start) in
-        [(AbsenceCause::NeverLinked, "Waiting for us"), (AbsenceCause::Stopped, "eu-1: region us")]
-    {
+    for (cause, is_awaited) in [(AbsenceCause::NeverLinked, true), (AbsenceCause::Stopped, false)] {
         let mut running = running(&peering, "us");
         let regions = &mut running.report.core.regions;
         let us = regions.iter_mut().find(|view| view.region.as_str() == "us").unwrap();
         us.route = None;
         us.absence = Some(Absence { since: running.report.at, cause, is_away: false });
 
-        let mut lines = report::faults(&running);
+        let problems = report::problems(&running).join("\n");
+        let step = report::last_step(Some(&running));
 
-        lines.retain(|line| line.contains("for us") || line.contains("region us is"));
-        assert!(lines.len() == 1 && lines[0].starts_with(start), "{lines:?}");
+        assert_eq!(step.ends_with("reports region us as missing."), is_awaited, "{step}");
+        assert_eq!(problems.contains("eu-1: region us"), !is_awaited, "{problems}");
     }
 }
 
