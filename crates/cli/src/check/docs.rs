@@ -7,9 +7,8 @@ const HEAD: &str = "\
 
 <!-- Generated from crates/cli/src/check: UPDATE=1 cargo test --workspace --profile dev --test cli check:: -->
 
-`antiphon check` tests a running fabric: the gateways that it can reach, and the monitoring ports of the
-brokers in the region of the gateway that you ask. If it finds a client's configuration, it also sends real
-discovery pings. Each check has a stable code.
+`antiphon check` tests a running fabric: the gateways that it can reach, and their brokers. If it finds a client
+configuration, it also sends real discovery pings. Each check has a stable code.
 
 ```sh
 antiphon check -o short                         # what is wrong, what to do, and what could not be checked
@@ -37,8 +36,8 @@ refuses on purpose is good, with a note.
 A terminal shows only faults and totals; `-o wide` lists all. Faults come first, the most severe at the top. Among equals, causes come before their consequences: repair the first
 one, and check again.
 
-For the checks of brokers' servers, such as BROK-012, gateways read the monitoring ports of other regions. They are
-unknown where a gateway has no `[broker] monitors`. With `--all-monitors`, your machine reads the ports
+Gateways read the monitoring ports of other regions for the command, and those on other machines' loopback. Checks such as
+BROK-012 are unknown where a gateway has no `[broker] monitors`. With `--all-monitors`, your machine reads the ports
 itself, at any address that the gateways of these regions name: use it only if you trust them.
 ";
 

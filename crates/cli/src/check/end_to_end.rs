@@ -109,6 +109,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
 ];
 
+/// The beginning of the reason why a check that needs pings has no result.
+pub(super) const NOT_PINGED: &str = "no node was pinged";
+/// The checks that have no result unless a client has sent a ping.
+pub(super) const NEED_PINGS: [&str; 5] = ["E2E-001", "E2E-002", "E2E-003", "E2E-005", "E2E-006"];
+
 fn way(pair: &Pair) -> String {
     format!("{} -> {}", pair.from, pair.to)
 }
@@ -125,10 +130,13 @@ fn pinged(evidence: &Evidence) -> impl Iterator<Item = (&Pair, u64, Option<u64>,
 
 /// Returns the result of a check that needs pings when none was sent, with the reasons.
 fn unpinged(evidence: &Evidence) -> Outcome {
+    if evidence.pairs.is_empty() && evidence.region_names().len() == 1 {
+        return Outcome::inapplicable("there is no other region to ping").independent();
+    }
     let why = evidence.client.obstacles.iter().take(OBSTACLES_SHOWN).map(String::as_str);
     let why: Vec<&str> = why.collect();
     let separator = if why.is_empty() { "" } else { ": " };
-    Outcome::unknown(format!("no pair could be pinged{separator}{}", why.join("; "))).independent()
+    Outcome::unknown(format!("{NOT_PINGED}{separator}{}", why.join("; "))).independent()
 }
 
 /// Returns the pairs that were pinged, without those whose silence another check explains.
@@ -371,7 +379,7 @@ fn window(evidence: &Evidence) -> Outcome {
 
 fn client(evidence: &Evidence) -> Outcome {
     if evidence.client.lacks_credentials {
-        let reason = "this user has no certificate or token of Choria: to ping, add --client FILE";
+        let reason = "this user has no Choria certificate or token: to ping, add --client FILE";
         return Outcome::inapplicable(reason).independent();
     }
     let Some(origin) = &evidence.client.origin else {

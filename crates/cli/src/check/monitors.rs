@@ -461,7 +461,7 @@ fn interest(evidence: &Evidence) -> Outcome {
     if readers.is_empty() {
         let begins = evidence.reports().any(|report| report.core.interest.monitors);
         return Outcome::unknown(if begins {
-            "gateways have not been connected to their brokers for long enough to list the nodes"
+            "the gateways have only just connected to their brokers; check again in a minute"
         } else {
             "no gateway reads a broker's monitoring ports"
         });
@@ -502,8 +502,10 @@ fn certificates(evidence: &Evidence) -> Outcome {
     let expiring =
         evidence.servers.iter().filter_map(|server| Some((server, server.certificate_end?)));
     let Some(first) = expiring.clone().map(|(_, end)| end).min() else {
-        return Outcome::unknown("no server of a broker reports when its certificate expires")
-            .independent();
+        return Outcome::unknown(
+            "no broker reports when its certificate expires, which needs TLS and nats-server 2.12",
+        )
+        .independent();
     };
     let findings = expiring.filter_map(|(server, end)| {
         let lifetime = Lifetime { end, length: life_in(&server.region) };

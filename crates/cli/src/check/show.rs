@@ -1,6 +1,7 @@
 //! Output of `antiphon check` for people.
 
 mod brief;
+mod healthy;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -73,6 +74,17 @@ impl Checked {
         order::faults(&self.answers)
     }
 
+    /// Returns true if no check has found a fault.
+    #[must_use]
+    pub fn is_healthy(&self) -> bool {
+        self.answers.iter().all(|answer| answer.outcome.findings.is_empty())
+    }
+
+    /// Returns the line that reports a healthy fabric, or nothing.
+    fn verdict(&self) -> String {
+        if self.is_healthy() { format!("{}.\n", healthy::VERDICT) } else { String::new() }
+    }
+
     /// Returns the last line: the number of checks without findings, and the number of findings.
     #[must_use]
     pub fn summary(&self) -> String {
@@ -101,17 +113,20 @@ impl Checked {
     #[must_use]
     pub fn table(&self, screen: Screen) -> String {
         if self.detail == Detail::Summary {
-            return brief::table(self, screen);
+            return self.table_of_faults(screen);
         }
         let others = self.answers.iter().filter(|answer| answer.outcome.findings.is_empty());
         let answers = self.faults().into_iter().chain(others);
         let table = Table::new(columns()).with_rows(answers.flat_map(rows));
-        format!("{}\n{}", render::table(&table, screen), self.summary())
+        format!("{}\n{}{}", render::table(&table, screen), self.verdict(), self.summary())
     }
 
     /// Returns only the faults as a table, with their advice, and the summary.
     #[must_use]
     pub fn table_of_faults(&self, screen: Screen) -> String {
+        if self.is_healthy() {
+            return healthy::screen(self);
+        }
         if self.detail == Detail::Summary {
             return brief::table(self, screen);
         }
@@ -122,7 +137,7 @@ impl Checked {
     /// Returns one line for each fault, then the checks that could not be made, and the summary.
     #[must_use]
     pub fn short(&self) -> String {
-        let mut text = String::new();
+        let mut text = self.verdict();
         for answer in self.faults() {
             let (code, all) = (answer.check.code, &answer.outcome.findings);
             let listed = match self.detail {

@@ -140,7 +140,7 @@ fn a_gateway_that_knows_no_other_region_has_no_pair_to_ping() {
     evidence.pairs.clear();
     let answers = check::run(&evidence);
     let proven = answer_of(&answers, UNPROVEN);
-    assert_eq!(proven.outcome.unknown.as_deref(), Some("no pair could be pinged"));
+    assert_eq!(proven.outcome.unknown.as_deref(), Some("no node was pinged"));
 }
 
 #[test]

@@ -56,9 +56,8 @@ pub(super) fn table(checked: &Checked, screen: Screen) -> String {
 /// Draws a table of faults, with one row for all checks without a result, and the summary.
 pub(super) fn with_totals(checked: &Checked, mut table: Table, screen: Screen) -> String {
     table.rows.extend(unknown(checked));
-    let drawn =
-        if table.rows.is_empty() { String::new() } else { render::table(&table, screen) + "\n" };
-    format!("{drawn}{}-o wide lists everything, --explain CODE has advice\n", checked.summary())
+    let drawn = render::table(&table, screen);
+    format!("{drawn}\n{}-o wide lists everything, --explain CODE has advice\n", checked.summary())
 }
 
 fn rows(answer: &Answer, share: Share) -> Vec<Vec<Cell>> {

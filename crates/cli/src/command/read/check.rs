@@ -27,7 +27,7 @@ use crate::{
     check::{self, Evidence, facts::Proof, junit, show::Checked},
     output::{
         Format,
-        screen::{Screen, print},
+        screen::{Screen, message, print},
         summary::Detail,
         table::Table,
     },
@@ -111,8 +111,11 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     }
     let checked = runtime()?.block_on(check_until_good(args))?;
     let exit = check::exit(&checked.answers, args.strict);
-    if !matches!(args.output, Output::Json | Output::Yaml) {
-        checked.notes.iter().for_each(crate::output::screen::message);
+    let is_document = matches!(args.output, Output::Json | Output::Yaml);
+    let mut notes = if is_document { Vec::new() } else { checked.notes.clone() };
+    // Faults may follow from what the notes report. Without faults, the verdict comes first.
+    if !checked.is_healthy() {
+        notes.drain(..).for_each(message);
     }
     match args.output {
         Output::Table if io::stdout().is_terminal() => {
@@ -127,6 +130,7 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
         Output::Yaml => Format::Yaml.show(&check::document::document(&checked))?,
         Output::Junit => print(&junit::document(&checked, args.strict))?,
     }
+    notes.iter().for_each(message);
     Ok(exit)
 }
 

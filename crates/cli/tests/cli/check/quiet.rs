@@ -49,12 +49,28 @@ fn terminal_shows_only_faults_and_totals() {
     let mut evidence = good::evidence();
     let healthy = checked(&evidence).table_of_faults(screen);
     assert_eq!(healthy.lines().count(), 2, "{healthy}");
-    assert!(healthy.contains("0 problems, 0 warnings\n"), "{healthy}");
+    assert!(healthy.starts_with("No problems found: "), "{healthy}");
 
     evidence.servers[0].slow_consumers = 1;
     let table = checked(&evidence).table_of_faults(screen);
     assert!(table.contains("BROK-014  warning") && table.contains("-> curl "), "{table}");
     assert!(table.lines().count() < 10, "{table}");
+}
+
+#[test]
+fn healthy_fabric_says_so_and_names_what_was_not_checked() {
+    let mut evidence = good::evidence();
+    evidence.client.obstacles = ["this user has no certificate".to_owned()].into();
+    evidence.pairs.iter_mut().for_each(|pair| pair.proof = Proof::Probe { took: Duration::ZERO });
+    evidence.servers.clear();
+    let checked = Checked { pairs: evidence.pairs.clone(), ..checked(&evidence) };
+
+    let text = checked.table_of_faults(Screen { width: Some(120), colour: false });
+
+    assert!(text.starts_with("No problems found: ") && text.lines().count() <= 5, "{text}");
+    let pings = "Whether nodes reply was not tested (5 checks): this user has no certificate";
+    assert!(text.contains(pings) && text.contains("no monitoring port"), "{text}");
+    assert!(checked.short().starts_with("No problems found.\n"));
 }
 
 #[test]
@@ -253,7 +269,9 @@ fn short_form_names_all_unknown_checks_in_one_line() {
 
     let short = checked(&evidence).short();
 
-    let [unknown, _totals] = short.lines().collect::<Vec<_>>()[..] else { panic!("{short}") };
+    let [_verdict, unknown, _totals] = short.lines().collect::<Vec<_>>()[..] else {
+        panic!("{short}")
+    };
     assert!(unknown.contains("LINK-012") && unknown.contains("E2E-003"), "{short}");
 }
 

@@ -24,6 +24,9 @@ use crate::{
     output::summary::Detail,
 };
 
+/// The advice for a user who cannot ping, such as root.
+const HOW_TO_PING: &str = "run antiphon ping as a Choria user, or add --client FILE";
+
 /// The known nodes, by region.
 type Known = BTreeMap<String, BTreeSet<String>>;
 
@@ -146,9 +149,9 @@ fn no_client(region: &str, facts: &ClientFacts, quiet: bool) -> String {
         (true, ..) => "--no-ping was given".to_owned(),
         (false, Some(error), _) => format!("the client cannot send requests: {error}"),
         (false, None, None) if facts.lacks_credentials => {
-            "this user has no certificate or token of Choria (use --client FILE)".to_owned()
+            format!("this user has no Choria certificate or token; {HOW_TO_PING}")
         }
-        (false, None, None) => "no client's configuration was found (use --client FILE)".to_owned(),
+        (false, None, None) => format!("no client configuration was found; {HOW_TO_PING}"),
         (false, None, Some(_)) => format!("no client in region {region}"),
     }
 }
