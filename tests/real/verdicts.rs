@@ -23,7 +23,7 @@ async fn orders_and_policies_report_their_effect_on_the_whole_region() {
     let (code, text) = at(&fabric, "eu-1", &["link", "down", "uss"]).await;
     assert!(code == Some(64) && text.contains("did you mean us?"), "{text}");
     let (_, text) = at(&fabric, "eu-1", &["halt", "--between", "eu", "mars"]).await;
-    assert!(text.contains("knows no region mars"), "{text}");
+    assert!(text.contains("does not know region mars"), "{text}");
 
     // Only one gateway of the region has taken the last request of the caller.
     fabric.ping("eu").await;

@@ -245,7 +245,7 @@ fn unknown(region: &RegionId, report: &Report) -> anyhow::Error {
     let known = human::list(report.core.regions.iter().map(|view| &view.region));
     let hint =
         did_you_mean(region.as_str(), report.core.regions.iter().map(|view| view.region.as_str()));
-    anyhow!("{} knows no region {region}, only {known}{hint}", report.core.gateway)
+    anyhow!("{} does not know region {region}; it knows {known}{hint}", report.core.gateway)
 }
 
 /// Adds up counts that gateways report. Gateways of other regions may report any number, so a sum

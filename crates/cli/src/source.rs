@@ -127,7 +127,7 @@ fn known(report: &Report, name: &GatewayId) -> Result<Target, Failure> {
     let (us, known) = (&report.core.gateway, members.iter().map(|member| member.gateway.as_str()));
     let hint = did_you_mean(name.as_str(), known.clone());
     let known = human::list(known);
-    Err(Failure::usage(anyhow!("{us} knows no gateway {name}, only {known}{hint}")))
+    Err(Failure::usage(anyhow!("{us} does not know gateway {name}; it knows {known}{hint}")))
 }
 
 /// Returns the other gateways in a report that have not left.

@@ -48,7 +48,7 @@ async fn named_region_is_missing_before_its_first_link() {
     let without = fs::read_to_string(file).unwrap();
     let with = format!("{without}\n[identity.names]\nap = ['broker.ap.example.net']\n");
 
-    for (config, code, text) in [(with, 2, "remembers no link"), (without, 0, "")] {
+    for (config, code, text) in [(with, 2, "no record of ever linking"), (without, 0, "")] {
         fs::write(file, config).unwrap();
         let (reloaded, output) = at(&fabric, "eu-1", "gateway reload").await;
         assert_eq!(reloaded, Some(0), "{output}");

@@ -259,7 +259,7 @@ fn known_times(evidence: &Evidence) -> Outcome {
         if values.len() > 1 {
             let describe = |(time, gateway)| format!("{} at {gateway}", human::span(time));
             let values = human::list(values.into_iter().map(describe));
-            let text = format!("region {region} knows absent nodes for {values}");
+            let text = format!("region {region} remembers offline nodes for {values}");
             let cure = evidence.cure_in(region.as_str(), Cure::KnownFor);
             findings.push(Finding::advice(text).next_if_known(cure));
         }

@@ -83,7 +83,7 @@ pub(super) fn of_override(report: &Report, dial: &DialFacts) -> Option<Advice> {
              policies, and link.dial if you have set it",
         ),
         Setup::Installer | Setup::Manual => {
-            Advice::hint("check the line and the port, or correct [link] dial of ")
+            Advice::hint("check the network and the port, or correct [link] dial of ")
                 .value(&report.core.gateway)
         }
     })
@@ -96,7 +96,7 @@ pub(super) fn of_silence(report: &Report, dial: &DialFacts) -> Advice {
             .value(&dial.endpoint)
             .words(": run antiphon status there, and check its firewall")
     } else {
-        Advice::hint("check the line to ")
+        Advice::hint("check the network connection to ")
             .value(&dial.endpoint)
             .words(": DNS, routes, firewalls, and that the machine is up")
     };

@@ -86,7 +86,7 @@ fn copies(evidence: &Evidence) -> Outcome {
         }
         Some(Copies::Stale(stale)) => {
             let texts = stale.iter().map(|(copy, original)| {
-                format!("{} stays behind its original, {}", copy.display(), original.display())
+                format!("{} differs from its original, {}", copy.display(), original.display())
             });
             texts.map(Finding::advice).collect()
         }

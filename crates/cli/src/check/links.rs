@@ -148,7 +148,7 @@ pub(super) const CHECKS: &[Check] = &[
                 unmeasured(
                     evidence,
                     |link| link.line.loss_permille.is_none(),
-                    "the packet loss of a link has not been measured",
+                    "packet loss is not measured yet on a new link; check again in a minute",
                 ),
             )
         }),
@@ -209,7 +209,7 @@ fn down(evidence: &Evidence) -> Outcome {
             let why = human::reason(&link.reason);
             let text = format!("the link from {from} to {to} has been silent for {since}: {why}");
             return Finding::problem(text)
-                .next("check the line between the two gateways, and that both are running");
+                .next("check the network between the two gateways, and that both are running");
         }
         // The latest attempt to restore the link shows the cause better than how it was lost.
         let mut dials = report.daemon.troubles.dials.iter();

@@ -70,10 +70,8 @@ fn in_order(evidence: &Evidence) -> Outcome {
         )
     });
     let of_signers = signers.into_values().filter_map(differing).map(|(others, usual)| {
-        Finding::problem(format!(
-            "the signers of {others} differ from those of its sibling {usual}"
-        ))
-        .next("give them the same [[regions.signers]] and a new export, and reload them")
+        Finding::problem(format!("{others} trusts different signers than its sibling {usual}"))
+            .next("give them the same [[regions.signers]] and a new export, and reload them")
     });
     let faults = evidence.findings(|fault| matches!(fault, Fault::List(_)));
     let outdated = lists(evidence).filter(|(_, list)| list.outdated_file.is_some());

@@ -63,7 +63,7 @@ pub(super) const CHECKS: &[Check] = &[
                   its region can be reached. The gateway is not running, hangs, is refused, or has \
                   lost all its links. It stays listed for three days, or until antiphon gateway \
                   forget removes it.",
-        next: Advice::hint("check the line to the gateway, and that it is running"),
+        next: Advice::hint("check the network connection to the gateway, and that it is running"),
         test: Test::Running(out_of_reach),
     },
     Check {
@@ -85,7 +85,7 @@ pub(super) const CHECKS: &[Check] = &[
                   gateway of this fabric. A gateway needs one working seed when it starts. It is a \
                   problem if the gateway knows no other region, but should.",
         next: Advice::hint(
-            "check the line to that address, and that its gateway is running; or correct [link] seeds",
+            "check the network connection to that address, and that its gateway is running; or correct [link] seeds",
         ),
         test: Test::Running(seeds),
     },
@@ -124,7 +124,7 @@ fn states(evidence: &Evidence) -> Outcome {
     let in_state = |state| members.values().filter(move |member| member.state == Some(state));
     let active = human::count(in_state(GatewayState::Active).count() as u64, "gateway");
     let left = coverage::names(in_state(GatewayState::Left).map(|member| &member.gateway));
-    let left = left.map(|names| format!("; stopped in order: {names}")).unwrap_or_default();
+    let left = left.map(|names| format!("; shut down cleanly: {names}")).unwrap_or_default();
     Outcome::of(findings, active + &left)
 }
 
@@ -146,8 +146,9 @@ fn unheard(evidence: &Evidence) -> Outcome {
         let text = format!("nothing is heard from {gateway} of region {region}{place}");
         let general =
             evidence.reports().next().and_then(|own| Cure::Remove("HOST").at(&own.daemon.settings));
-        let general = general
-            .map(|removal| Advice::hint("check the line, and that it is running; ").then(&removal));
+        let general = general.map(|removal| {
+            Advice::hint("check the network, and that it is running; ").then(&removal)
+        });
         Finding::warning(text + &because(failed))
             .next_if_known(general)
             .next_if_known(failed.and_then(|(report, dial)| advice_for_dial(report, dial)))
@@ -219,8 +220,9 @@ fn advice_for_lost(evidence: &Evidence, gateway: &GatewayId) -> Advice {
             .filter(|_| is_revoked)
     };
     of_dial.or_else(of_link).unwrap_or_else(|| {
-        let look =
-            Advice::hint("check the line to ").value(gateway).words(", and that it is running");
+        let look = Advice::hint("check the network connection to ")
+            .value(gateway)
+            .words(", and that it is running");
         if evidence.report_of(gateway).is_some() || failed.is_some_and(|(_, dial)| dial.refused) {
             Advice::hint("run antiphon links on ").value(gateway).words(", which is running")
         } else if let Some((report, dial)) = failed.filter(|(report, _)| has_peers(report)) {
@@ -273,7 +275,7 @@ fn alone(evidence: &Evidence) -> Outcome {
     // MEMB-007 reports gateways whose seeds fail.
     let alone = evidence.faults().filter(|(_, fault)| away == 0 && *fault == Fault::NoOtherRegion);
     let findings = alone.filter(|(report, _)| !has_failed_seeds(report)).map(|(report, _)| {
-        let finding = Finding::problem(format!("{} knows no other region", report.core.gateway));
+        let finding = Finding::problem(format!("{} does not know any other region", report.core.gateway));
         if report.daemon.regions.is_none() {
             return finding;
         }

@@ -59,7 +59,7 @@ impl<'a> Carriers<'a> {
         }
         let third = self.between(region, other).next()?;
         Some(
-            Advice::hint("check the line between the two regions; to route around it, ")
+            Advice::hint("check the network between the two regions; to route around it, ")
                 .then(&self.allow(third, "region ")),
         )
     }

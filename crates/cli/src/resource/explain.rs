@@ -215,7 +215,7 @@ fn arrival(candidate: &CandidateView) -> String {
 fn hint(hint: NodeHint) -> String {
     let says = match hint.holding {
         Holding::Yes => "may hold the node",
-        Holding::No => "do not list the node, nor do those of any other",
+        Holding::No => "do not list the node, and neither do any other region's",
         Holding::Unknown => "say nothing of the node",
     };
     match hint.age {

@@ -155,7 +155,9 @@ fn describe(fault: &Fault<'_>, settings: &Settings) -> String {
             format!("{} not up: {peers}", count(links.len() as u64, "link"))
         }
         Fault::Outdated(gateway) => format!("refuses {gateway}, which {OUTDATED}"),
-        Fault::BadLine { peer, fault } => format!("the line to {peer} {}", describe_line(fault)),
+        Fault::BadLine { peer, fault } => {
+            format!("the network path to {peer} {}", describe_line(fault))
+        }
         Fault::Overflows(lost) => {
             format!(
                 "{} could not be queued: please report this bug",
@@ -235,7 +237,7 @@ fn describe(fault: &Fault<'_>, settings: &Settings) -> String {
                 "the monitoring port {port} does not answer in time: requests to services are late, or lost if they would leave the region"
             )
         }
-        Fault::NoOtherRegion => "knows no other region".to_owned(),
+        Fault::NoOtherRegion => "does not know any other region".to_owned(),
         Fault::NoRoute(view) => {
             format!("region {} is {}", view.region, crate::source::absence::describe(view))
         }
@@ -259,9 +261,9 @@ fn describe(fault: &Fault<'_>, settings: &Settings) -> String {
 fn describe_node_loss(view: &antiphon_core::RegionView, loss: antiphon_core::NodeLoss) -> String {
     let region = &view.region;
     let cause = if loss.is_unannounced {
-        "they announced no stop, so check their connections to the broker"
+        "they did not announce a shutdown, so check their connections to the broker"
     } else {
-        "its gateways cannot read shutdown events, so the nodes may have stopped in order"
+        "its gateways cannot read shutdown events, so the nodes may have shut down cleanly"
     };
     format!(
         "region {region} has suddenly lost many of its {} nodes: {cause}. For those that are gone for \
@@ -374,7 +376,7 @@ fn describe_line(fault: LineFault) -> String {
         LineFault::DropsLargePackets { segment_bytes } => format!(
             "drops large packets (an MTU problem), so the link uses TCP segments of {segment_bytes} bytes"
         ),
-        LineFault::FallsSilent { times } => format!("has just stopped answering {times} times"),
+        LineFault::FallsSilent { times } => format!("has recently stopped answering {times} times"),
     }
 }
 

@@ -210,12 +210,14 @@ impl std::fmt::Display for Rejection {
                 write!(f, "our export rule {rule} denies it")
             }
             Self::PolicyExport { rule: None } => {
-                f.write_str("no export rule of ours matches, and what none matches stays here")
+                f.write_str("no export rule of this region matches, so the request stays here")
             }
-            Self::ActionUnknown => f.write_str("an export rule of ours depends on the action"),
-            Self::CallerUnproved => {
-                f.write_str("an export rule of ours names callers, and this one is not verified")
+            Self::ActionUnknown => {
+                f.write_str("an export rule of this region depends on the action")
             }
+            Self::CallerUnproved => f.write_str(
+                "an export rule of this region names callers, and this one is not verified",
+            ),
             Self::Halted { region, by, reason } if reason.is_empty() => {
                 write!(f, "halted in region {region} by {by}")
             }

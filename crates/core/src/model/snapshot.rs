@@ -396,7 +396,7 @@ impl RegionView {
             Some(AbsenceCause::Running) => "its gateways run, but have no broker or no usable link",
             Some(AbsenceCause::Refused) => "its links are refused",
             Some(AbsenceCause::NeverLinked) => {
-                "this gateway remembers no link with it: install or start its gateway, or remove the region from the configuration"
+                "this gateway has no record of ever linking with it: install or start a gateway there, or remove the region from the configuration"
             }
             Some(AbsenceCause::Together) => "all sites were lost within a minute",
             Some(AbsenceCause::Unreachable) | None if self.suspect => {

@@ -182,7 +182,7 @@ fn callers_with_listed_cas(
     let trust = listed_trust(entry, section);
     let names: NameTemplate = entry.parsed("as").required()?;
     if from.len() > 1 && !names.keeps_ids() {
-        let reason = "gives namesakes of these regions the same name: write an entry for each \
+        let reason = "gives callers from different regions the same name: write an entry for each \
                       region, or use {id} if they are the same people";
         entry.problem("as", reason);
     }

@@ -57,7 +57,10 @@ impl Meter {
     /// Notes that the line drops segments of full size, and passes those of this size.
     pub(crate) fn note_small_segments(&self, bytes: u32) {
         self.small_segment_bytes.get_or_init(|| {
-            tracing::warn!(bytes, "the line drops large packets, so the link uses small segments");
+            tracing::warn!(
+                bytes,
+                "the network drops large packets, so the link uses small segments"
+            );
             bytes
         });
     }

@@ -47,7 +47,7 @@ pub(super) fn unknown_region(report: &Report, region: &RegionId) -> Option<Strin
     let hint = did_you_mean(region.as_str(), known.clone());
     let is_known = known.clone().any(|name| name == region.as_str());
     let (gateway, known) = (&report.core.gateway, human::list(known));
-    (!is_known).then(|| format!("{gateway} knows no region {region}, only {known}{hint}"))
+    (!is_known).then(|| format!("{gateway} does not know region {region}; it knows {known}{hint}"))
 }
 
 fn unknown_collective(report: &Report, collective: &str) -> Option<String> {

@@ -69,7 +69,7 @@ impl Args {
         if let (Some(begin), []) = (&self.request, answer.content.requests.as_slice()) {
             let memory = human::span(answer.content.memory);
             return Err(Failure::problem(anyhow!(
-                "{} remembers no request {begin}; it keeps them for {memory} at most",
+                "{} has no record of request {begin}; it keeps records for {memory} at most",
                 answer.gateway
             )));
         }

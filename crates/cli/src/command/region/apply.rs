@@ -237,7 +237,8 @@ fn require_bystander(core: &Snapshot, after: &RegionList) -> Result<(), Failure>
     } else {
         return Ok(());
     };
-    let text = format!("with this change, {gateway} itself is shut out: give it to {advice}");
+    let text =
+        format!("with this change, {gateway} would block itself: give the change to {advice}");
     Err(Failure::usage(anyhow!(text)))
 }
 

@@ -157,7 +157,7 @@ fn progress(view: &RegionsView, Expected { entries, .. }: &Expected) -> Progress
 
 fn of_silence(reason: String) -> Progress {
     if reason.contains(UNKNOWN_TOPIC) {
-        let text = "its release knows no list: upgrade it, or see antiphon region identity";
+        let text = "its release does not support a list of regions: upgrade it, or see antiphon region identity";
         return Progress::Refuses(text.to_owned());
     }
     Progress::Pending(reason)

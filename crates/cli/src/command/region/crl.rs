@@ -65,7 +65,7 @@ pub(super) fn show_revoked(core: &Snapshot, running: Option<&BTreeSet<GatewayId>
     match running {
         Some(running) if running.is_empty() => {}
         Some(running) => message(format_args!(
-            "the CRL revokes the certificates in use at {}: these running gateways are shut out \
+            "the CRL revokes the certificates in use at {}: these running gateways are blocked \
              until they have new ones (warning)",
             human::list(running)
         )),

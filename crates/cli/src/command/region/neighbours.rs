@@ -116,11 +116,14 @@ fn find_own_name(
         is_default && holder(longer).is_none() && !description.gateways.contains_key(longer)
     });
     let Some(longer) = longer else {
-        let text =
-            format!("region {other} has a gateway {name}: give that of {region} another name");
+        let text = format!(
+            "region {other} has a gateway {name}: give the one in {region} a different name"
+        );
         return Err(Failure::usage(anyhow!(text)));
     };
-    message(format_args!("region {other} has a gateway {name}, so that of {region} is {longer}"));
+    message(format_args!(
+        "region {other} has a gateway {name}, so the one in {region} is named {longer}"
+    ));
     let listed = description.gateways.remove(name).unwrap_or_default();
     description.gateways.insert(longer, listed);
     Ok(())

@@ -131,7 +131,7 @@ pub(super) async fn of_gateway(
     let view = match asked.ask(&Target::of(core), &query, TIMEOUT).await? {
         Ok(answer) => answer.content,
         Err(reason) if reason.contains(UNKNOWN_TOPIC) => {
-            let text = "its release knows no list of regions: upgrade it, or ask another gateway";
+            let text = "its release does not support a list of regions: upgrade it, or ask another gateway";
             return Err(Failure::problem(anyhow!("{gateway}: {text}")));
         }
         Err(reason) => return Err(Failure::unanswered(anyhow!("{gateway}: {reason}"))),

@@ -110,7 +110,7 @@ impl Cure<'_> {
             Self::Remove(name) => {
                 run("if it is misspelt or gone for good, ").words(" --remove ").value(name)
             }
-            Self::Address => run("check the line and the port; if the address is wrong, ")
+            Self::Address => run("check the network and the port; if the address is wrong, ")
                 .words(" --advertise HOST:PORT there"),
             Self::Transit => run("").words(" --transit"),
             // The option replaces the collectives of earlier runs.
@@ -164,7 +164,7 @@ impl Cure<'_> {
                 .value(name)
                 .words(" from peers"),
             Self::Address => Advice::hint(
-                "check the line and the port; if the address is wrong, correct exposure.hosts",
+                "check the network and the port; if the address is wrong, correct exposure.hosts",
             ),
             Self::Transit => Advice::hint("set transit: true"),
             Self::Export(new) => Advice::hint("add ").value(new).words(" to collectives"),

@@ -172,7 +172,7 @@ fn a_revoked_gateway_is_not_to_be_started() {
     let mut evidence = good::evidence();
     evidence.asked.retain(|asked| asked.report.core.gateway.as_str() != "us-1");
     cases::everywhere(&mut evidence, "us-1", |member| member.route = None);
-    assert!(line(&evidence, "MEMB-005").contains("-> check the line to us-1"));
+    assert!(line(&evidence, "MEMB-005").contains("-> check the network connection to us-1"));
     cases::dial(first(&mut evidence), Some("us-1"), true);
     first(&mut evidence).daemon.troubles.dials[0].reason = "revoked: certificate is revoked".into();
     let line = line(&evidence, "MEMB-005");

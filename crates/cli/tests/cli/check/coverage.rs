@@ -89,7 +89,7 @@ fn a_gateway_that_stopped_in_order_is_named_and_a_region_without_any_is_not_chec
     };
     stop(&mut evidence, "us-2");
     let line = answer_of(&check::run(&evidence), "MEMB-001").outcome.line();
-    assert_eq!(line, "5 gateways; stopped in order: us-2");
+    assert_eq!(line, "5 gateways; shut down cleanly: us-2");
     stop(&mut evidence, "us-1");
     assert_eq!(gap(&evidence, "IDENT-001"), "not checked in region us, where no gateway runs");
 }

@@ -47,7 +47,7 @@ fn silent_peer_may_be_behind_a_cut_line() {
         (Setup::Manual, "[link] seeds"),
     ] {
         let text = short(failing("MEMB-007"), setup);
-        assert!(text.contains("check the line") && text.contains(removal), "{text}");
+        assert!(text.contains("check the network") && text.contains(removal), "{text}");
         assert!(!text.contains("start"), "{text}");
     }
 }

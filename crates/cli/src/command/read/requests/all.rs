@@ -33,7 +33,7 @@ pub(super) async fn show(args: &Args) -> Result<Exit, Failure> {
     let requests = requests::merge(&answers, args.limit);
     if let (Some(begin), []) = (&args.request, requests.as_slice()) {
         return Err(Failure::problem(anyhow!(
-            "no gateway that answered remembers request {begin}"
+            "no gateway that answered has a record of request {begin}"
         )));
     }
     if let Some(format) = args.output.of_document() {
