@@ -7,8 +7,9 @@ use crate::{output::human, suggest::did_you_mean};
 
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "RUNT-040",
-    title: "[check] accept names checks that exist",
-    meaning: "[check] accept of the gateway that was asked has a code that this command does not know.",
+    title: "[check] accept lists only known checks",
+    meaning: "[check] accept on the queried gateway contains a code that this command does not \
+                  know.",
     next: Advice::hint("correct the code, and reload the gateway"),
     test: Test::Running(known),
 }];

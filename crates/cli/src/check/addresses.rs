@@ -9,11 +9,10 @@ use crate::output::human;
 
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "LINK-015",
-    title: "Every gateway advertises an address of its own",
-    meaning: "Gateways of one region advertise the same address, usually that of a load balancer. \
-              A dial then reaches any of them, and the two connections of a link may reach \
-              different ones, so links fail or come up only by chance. A load balancer's address \
-              may be a seed.",
+    title: "Every gateway advertises its own address",
+    meaning: "Several gateways of one region advertise the same address, usually a load \
+                  balancer's. A link's two connections may then reach different gateways, so links \
+                  come up only by chance. You can still use a load balancer's address as a seed.",
     next: Advice::hint(OWN_ADDRESS),
     test: Test::Running(shared),
 }];

@@ -26,9 +26,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "BROK-001",
         title: "Every gateway is connected to its broker",
-        meaning: "A gateway is not connected to its broker. It neither takes nor delivers \
-                  messages, and keeps trying to connect. Other gateways of the region do its work, \
-                  if there are any.",
+        meaning: "A gateway is not connected to its broker, so it cannot forward messages. It \
+                  keeps retrying. Meanwhile, any other gateways in the region do its work.",
         next: Advice::run_and(
             "antiphon status",
             " ",
@@ -39,32 +38,30 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "BROK-002",
         title: "No broker connection was lost in the last ten minutes",
-        meaning: "A gateway lost its broker connection within the last ten minutes, and is \
-                  connected again. The fate of messages that the broker had not confirmed is \
-                  unknown (in doubt).",
+        meaning: "A gateway lost its broker connection in the last ten minutes, and has \
+                  reconnected. Messages that the broker had not confirmed may have been lost (they \
+                  are in doubt).",
         next: Advice::hint(
-            "look for \"broker connection lost\" in the gateway's log, and at the broker's log",
+            "look for \"broker connection lost\" in the gateway's log, and check the broker's log",
         ),
         test: Test::Running(unsteady),
     },
     Check {
         code: "BROK-003",
-        title: "All brokers take payloads of the same size",
-        meaning: "max_payload differs between regions. Messages that one region's broker accepts \
-                  and another's refuses are dropped as payload-too-large. A request grows by some \
-                  200 bytes on its way.",
-        next: Advice::hint(
-            "set the same max_payload in nats-server's configuration of every region",
-        ),
+        title: "All brokers have the same payload limit",
+        meaning: "max_payload differs between regions. A message that is too large for the \
+                  receiving broker is dropped as payload-too-large. Forwarding adds about 200 \
+                  bytes to a request.",
+        next: Advice::hint("set the same max_payload for nats-server in every region"),
         test: Test::Running(payloads),
     },
     Check {
         code: "BROK-004",
         title: "The broker lets gateways subscribe to what they need",
-        meaning: "The broker refuses a subscription: its permissions deny it, or max_subscriptions \
-                  is reached (the gateway's log says which). Messages on that subject are not \
-                  forwarded. A gateway that cannot subscribe to its collectives is not ready. It \
-                  tries again every 30 seconds.",
+        meaning: "The broker rejects a subscription, because of its permissions or \
+                  max_subscriptions; the gateway's log says which. Messages on that subject are \
+                  not forwarded. The gateway retries every 30 seconds, and is not ready until it \
+                  can subscribe to its collectives.",
         next: Advice::hint(
             "allow it in the broker's permissions: docs/reference/broker.md#what-the-broker-must-allow",
         ),
@@ -72,8 +69,8 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "BROK-005",
-        title: "The broker lets gateways publish what they must",
-        meaning: "The broker's permissions deny publishing on a subject. Messages for it are \
+        title: "The broker lets gateways publish what they need",
+        meaning: "The broker's permissions deny publishing on a subject, so those messages are \
                   dropped as publish-denied.",
         next: Advice::hint(
             "allow it in the broker's permissions: docs/reference/broker.md#what-the-broker-must-allow",
@@ -82,45 +79,42 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "BROK-006",
-        title: "No gateway was cut off as a slow consumer within the hour",
-        meaning: "The broker disconnected a gateway, because more data waited for it than \
-                  max_pending allows. That data is lost. A gateway reads the answers of a \
-                  whole region: the default of 64 MB holds some 60,000 answers of 1 kB on each of \
-                  its connections.",
+        title: "No gateway was a slow consumer in the last hour",
+        meaning: "The broker disconnected a gateway whose backlog exceeded max_pending, and that \
+                  data is lost. A gateway receives a whole region's replies. The default of 64 MB \
+                  holds about 60,000 replies of 1 kB per connection.",
         next: Advice::hint(RAISE_MAX_PENDING),
         test: Test::Running(slow),
     },
     Check {
         code: "BROK-007",
         title: "Gateways keep up with their broker",
-        meaning: "Most of the memory for messages from the broker is in use. When it is full, the \
-                  gateway drops the answers of the largest requests, unless the broker's \
-                  max_pending has room for them.",
+        meaning: "The gateway's buffer for messages from the broker is nearly full. Once it is \
+                  full, the gateway drops replies to the largest requests, unless they fit within \
+                  the broker's max_pending.",
         next: Advice::run_and(
             "antiphon status",
             " ",
-            "shows what waits; add gateways, or raise [limits] intake_bytes",
+            "shows the backlog; add gateways, or raise [limits] intake_bytes",
         ),
         test: Test::Running(intake),
     },
     Check {
         code: "BROK-008",
-        title: "Brokers confirm what is published",
-        meaning: "Many published messages are not confirmed. At a limit, the gateway publishes \
-                  nothing more until the broker answers.",
-        next: Advice::hint(
-            "look at the load of the broker: its /varz shows cpu and slow_consumers",
-        ),
+        title: "Brokers confirm published messages",
+        meaning: "The broker has not confirmed many published messages. If this backlog reaches \
+                  its limit, the gateway stops publishing until the broker responds.",
+        next: Advice::hint("check the broker's load: its /varz page shows cpu and slow_consumers"),
         test: Test::Running(unconfirmed),
     },
     Check {
         code: "BROK-009",
         title: "No two regions are joined by their brokers",
-        meaning: "Gateways receive beacons of another region through their own broker. Usually a \
-                  gateway has the [broker] servers of the other region. Otherwise leaf nodes, NATS \
-                  gateways or a cluster join the two brokers. Nodes would get every request twice, \
-                  so the fabric forwards nothing between the two regions. Copied beacons look \
-                  the same.",
+        meaning: "Gateways receive another region's beacons (announcements of its gateways) \
+                  through their own broker. Usually, a gateway's [broker] servers points to the \
+                  wrong region. Otherwise, leaf nodes, NATS gateways or a cluster join the \
+                  brokers, or someone copies beacons. Nothing is forwarded between these regions, \
+                  because nodes would get every request twice.",
         next: Advice::hint(
             "compare [broker] servers of their gateways; then look for leaf nodes and NATS gateways \
              (BROK-015, BROK-016); if there are none, set [broker] joined = [] in both regions",
@@ -131,9 +125,8 @@ pub(super) const CHECKS: &[Check] = &[
         code: "BROK-010",
         title: "Gateways of one region hear each other on the broker",
         meaning: "Two gateways of one region are connected, but one does not receive the other's \
-                  beacon. Either they use two separate brokers under one region name, and each \
-                  request reaches only half of the nodes; or the broker's permissions do not allow \
-                  antiphon.beacon.<fabric>.*.*.",
+                  beacon. Either they use separate brokers, so each request reaches only half of \
+                  the nodes, or the broker's permissions deny antiphon.beacon.<fabric>.*.*.",
         next: Advice::hint(
             "[broker] servers of both gateways must belong to one cluster, which must allow \
              antiphon.beacon.*.*.*",
@@ -142,11 +135,10 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "BROK-024",
-        title: "Gateways use the broker of their own region",
-        meaning: "A gateway is connected to the broker of another region: its configuration names \
-                  the wrong [broker] servers, or the wrong region. It takes that region's \
-                  requests, and its own region's nodes do not get what it should deliver. Copied \
-                  beacons look the same.",
+        title: "Gateways use their own region's broker",
+        meaning: "A gateway is connected to another region's broker, because its [broker] servers \
+                  or its region is wrong. It picks up that region's requests, and its own nodes \
+                  miss the messages that it should deliver. Copied beacons cause the same finding.",
         next: Advice::hint(
             "correct [broker] servers or region in that gateway's configuration; if they are \
              right, let only gateways publish on antiphon.beacon.>",
@@ -155,10 +147,10 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "BROK-040",
-        title: "No broker holds the connection of a dead gateway",
-        meaning: "A gateway has lost its power or hangs, and the broker has not noticed. The broker \
-                  keeps giving it a share of the requests and answers, which are lost. Choria's \
-                  broker gives up after some minutes.",
+        title: "No broker is still connected to a dead gateway",
+        meaning: "A gateway has lost power or hangs, and the broker has not noticed. It still \
+                  sends that gateway a share of the requests and replies, which are lost. Choria's \
+                  broker disconnects it after a few minutes.",
         next: Advice::hint(
             "kill the gateway's process if it hangs, start its machine, or restart the server that \
              it used; then repeat the commands that ended in doubt",
@@ -167,12 +159,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "BROK-041",
-        title: "The servers of each broker have their routes",
-        meaning: "A server runs without a route to another server of its cluster. A request then \
-                  reaches only the nodes on some servers. A server that is down, or cannot be read, \
-                  does not count.",
+        title: "The servers of each cluster are connected",
+        meaning: "A server has no route to another server in its cluster, so requests reach only \
+                  some of the nodes. Servers that are down or unreadable are ignored.",
         next: Advice::hint(
-            "look at /routez and the log of that server; or stop it, so that its nodes move to the \
+            "check that server's /routez page and log; or stop it, so that its nodes move to the \
              others",
         ),
         test: Test::Running(splits),
@@ -180,28 +171,27 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "BROK-042",
         title: "No data centre has suddenly lost its nodes",
-        meaning: "More of a data centre's nodes than [nodes] may_lose allows have left its broker \
-                  without a shutdown event, so commands miss them. If its gateways cannot read \
-                  these events, this is only advice, and changes no exit code.",
-        next: Advice::hint("look at the log of a node, and at the firewall before the broker"),
+        meaning: "More nodes than [nodes] may_lose allows have disconnected from a data centre's \
+                  broker without announcing a shutdown, so commands miss them. If its gateways \
+                  cannot read shutdown events, this is only advice, and changes no exit code.",
+        next: Advice::hint("check a node's log, and the firewall in front of the broker"),
         test: Test::Running(lost_nodes),
     },
     Check {
         code: "BROK-043",
-        title: "Gateways of one region agree on the nodes that it may lose",
-        meaning: "The gateways of a region have different values for [nodes] may_lose, so one may \
-                  report a loss that the others accept. This is only advice, and changes no exit \
-                  code.",
-        next: Advice::hint("set the same [nodes] may_lose at all gateways of the region"),
+        title: "A region's gateways have the same may_lose",
+        meaning: "[nodes] may_lose differs between a region's gateways, so one may report a loss \
+                  of nodes that the others accept. This is only advice, and changes no exit code.",
+        next: Advice::hint("set the same [nodes] may_lose on all of the region's gateways"),
         test: Test::Running(loss_shares),
     },
     Check {
         code: "BROK-044",
-        title: "Gateways of one region know absent nodes equally long",
-        meaning: "The gateways of a region have different values for [nodes] known_for, so whether \
-                  a command misses an absent node depends on the gateways that run. This is only \
+        title: "A region's gateways remember offline nodes equally long",
+        meaning: "[nodes] known_for differs between a region's gateways, so whether an offline \
+                  node counts as missing depends on which gateways are running. This is only \
                   advice, and changes no exit code.",
-        next: Advice::hint("set the same [nodes] known_for at all gateways of the region"),
+        next: Advice::hint("set the same [nodes] known_for on all of the region's gateways"),
         test: Test::Running(known_times),
     },
 ];

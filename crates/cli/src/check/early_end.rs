@@ -10,11 +10,11 @@ use crate::output::human;
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "BROK-045",
     title: "Searches can end with the last reply",
-    meaning: "A search without a filter ends before its timeout only if the gateways can see every \
-              subscriber in every region that it goes to. A leaf connection, NATS gateways, a \
-              server without a monitoring endpoint or with more than 100,000 subscriptions, or a \
-              tool that subscribes to discoveries prevents that. Commands then take longer, but \
-              their results are the same, so the finding is only advice.",
+    meaning: "An unfiltered search can end before its timeout only if the gateways see every \
+                  subscriber in the regions involved. Leaf connections, NATS gateways and tools \
+                  that subscribe to discoveries prevent that. So does a server with over 100,000 \
+                  subscriptions, or without a monitoring endpoint. Commands then take longer but \
+                  give the same results, so this is only advice.",
     next: Advice::hint(
         "remove the cause, or accept the wait: \
          docs/reference/missing-regions.md#how-long-the-client-waits",

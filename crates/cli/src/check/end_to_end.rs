@@ -24,64 +24,64 @@ const OBSTACLES_SHOWN: usize = 3;
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "E2E-001",
-        title: "Nodes of every other region answer the tested clients",
-        meaning: "A client in one region sent a discovery ping, and none of the known nodes of \
-                  another region answered. (E2E-003 names the regions without a tested client.)",
+        title: "Nodes in every other region reply to the tested clients",
+        meaning: "A client sent a discovery ping, and none of another region's known nodes \
+                  replied. E2E-003 lists the regions in which no client was tested.",
         next: Advice::hint(
-            "run antiphon drops at the gateways of both regions, then look at the nodes' logs \
-             (trust, clock)",
+            "run antiphon drops on the gateways of both regions, then check the nodes' logs for \
+             trust or clock errors",
         ),
         test: Test::Running(answered),
     },
     Check {
         code: "E2E-002",
-        title: "All known nodes answer the tested clients",
-        meaning: "Only some of the known nodes of a region answered a discovery ping from another \
+        title: "All known nodes reply to the tested clients",
+        meaning: "Only some of a region's known nodes replied to a discovery ping from another \
                   region.",
         next: Advice::hint("run antiphon ping --names in both regions, and compare the lists"),
         test: Test::Running(complete),
     },
     Check {
         code: "E2E-003",
-        title: "Every pair of regions was tested by a real ping",
-        meaning: "A ping needs a client's certificate and broker in the region where it starts, \
-                  and a list of the nodes that should answer. Between other regions the gateways \
-                  send a probe: it shows that the route works, not that nodes trust the caller. \
-                  In a large fabric, tests start only where the command runs or has a client.",
+        title: "Every pair of regions was tested with a real ping",
+        meaning: "A ping needs a client certificate and broker in the region where it starts, and \
+                  a list of the expected nodes. Without these, gateways send a probe, which tests \
+                  the route but not whether nodes trust the caller. In a large fabric, tests start \
+                  only where the command runs or has a client.",
         next: Advice::hint("run antiphon check --client client.conf in the other regions too"),
         test: Test::Running(proven),
     },
     Check {
         code: "E2E-004",
-        title: "Probes between gateways are answered",
-        meaning: "A gateway sent a probe over the fabric to another region and got no answer.",
+        title: "Probes between gateways succeed",
+        meaning: "A gateway sent a probe to another region, and got no reply.",
         next: Advice::hint("run antiphon trace REGION"),
         test: Test::Running(probes),
     },
     Check {
         code: "E2E-005",
-        title: "No node answers twice",
-        meaning: "A node answered one ping more than once: two nodes have one identity, or a \
-                  request reached the node twice (regions whose brokers are joined, or a Choria \
-                  Federation Broker beside the fabric).",
+        title: "No node replies twice",
+        meaning: "A node replied to one ping more than once. Either two nodes share an identity, \
+                  or the request arrived twice, through joined brokers or a Choria Federation \
+                  Broker.",
         next: Advice::hint("see BROK-009 and BROK-020; switch off the Federation Broker"),
         test: Test::Running(copies),
     },
     Check {
         code: "E2E-006",
-        title: "Answers arrive well within the discovery timeout",
-        meaning: "Answers of a region took more than half of the time for which the client \
-                  listens. If the network gets slower, discovery misses nodes.",
+        title: "Replies arrive well within the discovery timeout",
+        meaning: "A region's replies took more than half of the client's discovery timeout. If the \
+                  network gets slower, discovery will miss nodes.",
         next: Advice::hint("raise discovery_timeout in the clients' configuration"),
         test: Test::Running(in_time),
     },
     Check {
         code: "E2E-007",
         title: "Discovery with a sliding window finds all regions",
-        meaning: "Discovery with a sliding window stops when no node has answered for 300 ms. It \
-                  misses regions that are farther away, whenever nearer nodes answer first. This \
-                  is a problem if the tested client uses a window. Otherwise the result only names \
-                  these regions.",
+        meaning: "Discovery with a sliding window stops once no node has replied for 300 ms, so it \
+                  misses distant regions whenever nearer nodes reply first. This is a problem only \
+                  if the tested client uses a window. Otherwise the result just lists these \
+                  regions.",
         next: Advice::hint(
             "switch the window off in the clients' configuration: \
              plugin.choria.discovery.broadcast.windowed_timeout = false",
@@ -91,17 +91,17 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "E2E-008",
         title: "The client can send requests",
-        meaning: "The client's configuration was found, but the client could not send a request: \
-                  see its broker, certificate and permissions. Without --client, the check does \
-                  not apply to a user who has no certificate or token, such as root.",
+        meaning: "The client could not send a request. Check the broker, certificate and \
+                  permissions in its configuration. Without --client, this check is skipped for \
+                  users who have no certificate or token, such as root.",
         next: Advice::hint("run antiphon ping --config FILE, which shows the whole error"),
         test: Test::Running(client),
     },
     Check {
         code: "E2E-009",
         title: "Every region has nodes in the client's collective",
-        meaning: "The nodes of a region are all in other collectives than the one that the tested \
-                  client asks. The client gets no answers from there.",
+        meaning: "None of a region's nodes are in the collective that the tested client uses, so \
+                  the client gets no replies from there.",
         next: Advice::hint(
             "correct collectives in the nodes' configuration, or main_collective in the client's",
         ),

@@ -15,17 +15,19 @@ use crate::output::human;
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "POLI-023",
-        title: "Gateways of one region exchange the same events",
-        meaning: "Gateways of one region have different [events]. An event of a node is lost if \
-                  the gateway that takes it does not send such events, or if the gateway that it \
-                  arrives at does not receive them.",
-        next: Advice::hint("use the same [events] at every gateway of the region, and reload them"),
+        title: "A region's gateways exchange the same events",
+        meaning: "[events] differs between a region's gateways. A node's event is lost if it \
+                  passes through a gateway that is not configured to send or receive it.",
+        next: Advice::hint(
+            "use the same [events] on all of the region's gateways, and reload them",
+        ),
         test: Test::Running(exchanged),
     },
     Check {
         code: "POLI-024",
-        title: "[events.receive] names regions that exist",
-        meaning: "[events.receive] names a region that no gateway knows. No events come from it.",
+        title: "[events.receive] lists only known regions",
+        meaning: "[events.receive] lists a region that no gateway knows, so no events arrive from \
+                  it.",
         next: Advice::hint("correct the name, or remove it"),
         test: Test::Running(regions),
     },

@@ -8,30 +8,30 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "RUNT-020",
         title: "Changed files are applied",
-        meaning: "The configuration or the policy file of a gateway differs from what is in force. \
-                  The change takes effect at the next restart, perhaps by surprise. With an \
-                  invalid file, the gateway would not start.",
+        meaning: "A gateway's configuration or policy file has changed, but was not applied. The \
+                  change will take effect at the next restart, perhaps unexpectedly. If the file \
+                  is invalid, the gateway will not start.",
         next: Advice::run_and("antiphon gateway reload", " ", "at that gateway"),
         test: Test::Running(applied),
     },
     Check {
         code: "RUNT-021",
         title: "Halts are stored",
-        meaning: "A gateway cannot write halts and their lifts to its state directory. They are in \
-                  force, but after a restart this gateway has to learn them from another one.",
+        meaning: "A gateway cannot write halts and their lifts to its state directory. They still \
+                  apply, but after a restart it must get them from another gateway.",
         next: Advice::hint(
-            "make room on the disk, or set STATE_DIRECTORY to a directory that the gateway may \
-             write",
+            "free some disk space, or set STATE_DIRECTORY to a directory that the gateway can \
+             write to",
         ),
         test: Test::Running(stored),
     },
     Check {
         code: "RUNT-030",
         title: "Gateways agree on halts and the list of regions",
-        meaning: "A gateway has lacked a halt, a lift or an entry of the list for a minute, although \
-                  a linked gateway has it, or it could not compare them with any other gateway. Or a \
-                  halt is in force at only some gateways, and no policy explains that. \
-                  Requests that are stopped elsewhere may pass there, or the other way round.",
+        meaning: "For a minute, a gateway has been missing a halt, a lift or a list entry that a \
+                  linked gateway has, or has been unable to compare them with any gateway. Or a \
+                  halt applies on only some gateways, and no policy explains why. So a request may \
+                  be blocked on one gateway and allowed on another.",
         next: Advice::run_and("antiphon halt list", " ", "at both gateways, and remove the cause"),
         test: Test::Running(agreed),
     },

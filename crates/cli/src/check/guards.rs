@@ -10,9 +10,9 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-032",
         title: "Vouching admits only callers on the nodes' whitelist",
-        meaning: "Nodes skip certname_whitelist for requests that a gateway has signed. So callers of \
-                  another region who keep their names are obeyed, although they are not on that \
-                  list. The gateway knows the list from [vouch] node_allow.",
+        meaning: "Nodes skip certname_whitelist for requests that a gateway has signed. So they \
+                  accept callers from another region who keep their names, even if they are not \
+                  whitelisted. The gateway reads the whitelist from [vouch] node_allow.",
         next: Advice::hint(
             "copy [vouch] node_allow to allow in that [[vouch.callers]] entry, and reload",
         ),
@@ -20,20 +20,18 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "IDENT-033",
-        title: "No key of a gateway may sign certificates",
-        meaning: "A gateway uses a certificate with pp_cli_auth, usually that of the Puppet Server. \
-                  With its key, the gateway's user can have Puppet's CA sign and revoke any certificate.",
-        next: Advice::hint(
-            "give the gateway a certificate of its own, and delete its copy of that key",
-        ),
+        title: "No gateway's key can sign certificates",
+        meaning: "A gateway uses a certificate with pp_cli_auth, usually the Puppet Server's. With \
+                  its key, the gateway's user can make Puppet's CA sign or revoke any certificate.",
+        next: Advice::hint("give the gateway its own certificate, and delete its copy of that key"),
         test: Test::Running(signing_keys),
     },
     Check {
         code: "IDENT-034",
-        title: "Copies of certificates follow their originals",
-        meaning: "A file in /etc/antiphon differs from the one that it was copied from, so the \
-                  gateway misses renewals and revocations. The service antiphon-certificates is not \
-                  running, or refuses the originals. Only root on that machine can compare them.",
+        title: "Copies of certificates are up to date",
+        meaning: "A file in /etc/antiphon differs from its original, so the gateway misses \
+                  renewals and revocations. The antiphon-certificates service is not running, or \
+                  rejects the originals. Only root on that machine can run this check.",
         next: Advice::hint(
             "run systemctl start antiphon-certificates; if it is running, journalctl -u \
              antiphon-certificates shows why it copies nothing",

@@ -7,28 +7,29 @@ use super::{Advice, Check, Evidence, Outcome, Test};
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "RUNT-050",
-        title: "DNS answers in time",
-        meaning: "A gateway's look-up of a name has recently taken 2 s or more, or has failed. The \
-                  gateway uses the last addresses that it got. Without any, as after a restart, it \
-                  cannot connect until a name server answers. The warning about look-ups that \
-                  are slow but succeed is only advice, and does not fail --strict.",
-        next: Advice::hint("test each name server in /etc/resolv.conf of that gateway"),
+        title: "DNS responds in time",
+        meaning: "A gateway's recent DNS lookup failed, or took 2 s or more. The gateway keeps \
+                  using the last addresses it got. If it has none, as after a restart, it cannot \
+                  connect until DNS responds. Slow but successful lookups are only advice, and do \
+                  not fail --strict.",
+        next: Advice::hint("test each name server in that gateway's /etc/resolv.conf"),
         test: Test::Running(names),
     },
     Check {
         code: "RUNT-051",
         title: "Logs are written",
-        meaning: "A gateway's standard error is not being read, or cannot be written. Messages are \
-                  not affected. Up to 4 MiB of lines wait in memory; older ones are lost.",
-        next: Advice::hint("check the journal or the log driver of that gateway, and its disk"),
+        meaning: "A gateway cannot write to its standard error, or nothing is reading it. \
+                  Forwarding is not affected. The gateway buffers up to 4 MiB of log lines, and \
+                  drops older ones.",
+        next: Advice::hint("check that gateway's journal or log driver, and its disk"),
         test: Test::Running(logs),
     },
     Check {
         code: "RUNT-052",
         title: "Disks respond",
-        meaning: "A gateway has waited 5 s or more for a file. Messages are not affected, but until \
-                  the disk responds, the gateway stores no state on it, and reads no new \
-                  certificate or revocation list from it.",
+        meaning: "A gateway has waited 5 s or more for a file. Forwarding is not affected, but \
+                  until the disk responds, the gateway cannot store state there, or read new \
+                  certificates and CRLs.",
         next: Advice::hint("check the disk or the network file system that holds this file"),
         test: Test::Running(disks),
     },

@@ -22,42 +22,42 @@ use crate::{
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-001",
-        title: "Certificates of gateways are renewed in time",
-        meaning: "A gateway's certificate for links, the broker, the admin port or vouching expires \
-                  within 30 days, and less than a sixth of its lifetime is left. Renewal is due at a third of the lifetime or earlier, so it \
-                  has failed or does not run. A link does not outlive the certificates on its two \
-                  sides: when the certificate expires, the gateway leaves the fabric. A gateway \
-                  notices renewed files and uses them without a restart.",
+        title: "Gateway certificates are renewed in time",
+        meaning: "A gateway's certificate for links, the broker, the admin port or vouching \
+                  expires within 30 days, and has less than a sixth of its lifetime left. Renewal \
+                  is due while a third is left, so it has failed or is not running. When the \
+                  certificate expires, the gateway's links close. Gateways pick up renewed files \
+                  without a restart.",
         next: Advice::hint("renew it; antiphon status -o json names its file"),
         test: Test::Running(|evidence| certificates(evidence, Severity::Warning)),
     },
     Check {
         code: "IDENT-002",
-        title: "No certificate of a gateway is about to expire",
-        meaning: "A gateway's certificate has expired, or expires within a day and less than a \
-                  twenty-fourth of its lifetime is left. Without a new one the gateway cannot set \
-                  up any link. Without one to vouch with, it passes the requests that need it to a sibling.",
+        title: "No gateway certificate is about to expire",
+        meaning: "A gateway's certificate has expired, or expires within a day and has less than a \
+                  twenty-fourth of its lifetime left. Once it expires, the gateway cannot open \
+                  links. If it is the privileged certificate, the gateway passes requests that \
+                  need it to a sibling.",
         next: Advice::hint("renew it now; antiphon status -o json names its file"),
         test: Test::Running(|evidence| certificates(evidence, Severity::Problem)),
     },
     Check {
         code: "IDENT-003",
         title: "All gateways trust the same CAs",
-        meaning: "The CA bundles in [link] tls.ca differ between gateways, so some gateways refuse \
-                  others. During a rollover of the CA this is normal: the new CA is added \
-                  everywhere before the first certificate that it signed is used. A gateway may lack \
-                  one CA of a chain if it accepts all gateways below that CA through another one.",
+        meaning: "The CA bundles in [link] tls.ca differ, so some gateways reject others. This is \
+                  normal while you replace a CA, as long as you add the new one everywhere before \
+                  using its certificates. A gateway may omit one CA of a chain if another one \
+                  covers the same gateways.",
         next: Advice::hint("give all gateways the same CAs in [link] tls.ca"),
         test: Test::Running(authorities::of_links),
     },
     Check {
         code: "IDENT-004",
         title: "Every region accepts the callers of all regions",
-        meaning: "Callers of one region have certificates of a CA that the nodes of another region \
-                  do not trust. The nodes drop their requests without an answer, unless the \
-                  gateways there vouch for these callers. (The check assumes that nodes and \
-                  callers have certificates of the same CA as the gateway's certificate for the \
-                  broker, as usual in Choria.)",
+        meaning: "One region's nodes do not trust the CA of another region's callers. They \
+                  silently drop these callers' requests, unless their gateways vouch for them. The \
+                  check assumes that nodes and callers use the same CA as the gateway's broker \
+                  certificate, as is usual in Choria.",
         next: Advice::hint(
             "add [[vouch.callers]] at the gateways of that region: docs/reference/vouching.md; or let its nodes \
              and broker trust the CA",
@@ -67,10 +67,9 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-005",
         title: "Trusted CAs are valid for another month",
-        meaning: "A CA that a gateway trusts, or that is above one of its certificates, expires \
-                  within 30 days or has expired. Every certificate below it becomes invalid with \
-                  it. From the last day on, this is a problem, unless the CA is only left over \
-                  beside a newer one.",
+        meaning: "A CA that a gateway trusts, or that is in one of its certificate chains, has \
+                  expired or expires within 30 days. All its certificates then become invalid. On \
+                  the last day this becomes a problem, unless a newer CA has replaced it.",
         next: Advice::hint(
             "add a new CA to every bundle, renew the certificates, then remove the old CA: \
              docs/certificates.md#change-the-ca",
@@ -79,12 +78,12 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "IDENT-006",
-        title: "No link was refused within the last hour",
-        meaning: "A gateway refused a link, because the other side did not prove that it belongs to \
-                  the fabric: its certificate comes from another CA, names another fabric or no \
-                  known region, or has expired. Or a dial reached the wrong gateway. Revoked \
-                  certificates and connections without one do not count. After a repair, the \
-                  finding stays for an hour, with the time of the last refusal.",
+        title: "No link was refused in the last hour",
+        meaning: "A gateway refused a link, because the peer's certificate has expired, comes from \
+                  an untrusted CA, or belongs to another fabric or an unknown region. Or a \
+                  connection reached the wrong gateway. Revoked or missing certificates are not \
+                  counted. After you fix the cause, the finding remains for an hour, and shows the \
+                  time of the last refusal.",
         next: Advice::hint(
             "correct the certificate, or the list of regions; without a list, [link] tls.ca or [identity]",
         ),
@@ -92,11 +91,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "IDENT-007",
-        title: "No signed statement was refused within the hour",
-        meaning: "An advert, a gossip record or a beacon had an invalid signature, or named \
-                  another gateway than its certificate does. It was neither used nor passed on. \
-                  The advert of a gateway that is not admitted here counts only while a peer keeps \
-                  offering it.",
+        title: "No signed statement was rejected in the last hour",
+        meaning: "An advert, gossip record or beacon was discarded, because its signature was \
+                  invalid, or its gateway name did not match its certificate. An advert from a \
+                  gateway that is not admitted here is reported only while a peer keeps offering \
+                  it.",
         next: Advice::hint(
             "compare the lists of regions; without a list, [identity] names and the CAs",
         ),
@@ -105,17 +104,18 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-008",
         title: "Gateway ids are unique",
-        meaning: "Two processes use one gateway id. Their adverts replace each other, and routes \
-                  change every time. Replicas that share a certificate still need different names.",
+        meaning: "Two processes use the same gateway id. Their adverts keep replacing each other, \
+                  so routes keep changing. Replicas need different names even if they share a \
+                  certificate.",
         next: Advice::hint("give one of them another name: gateway = \"...\" in its configuration"),
         test: Test::Running(duplicates),
     },
     Check {
         code: "IDENT-009",
         title: "Certificates name their region in an alternative name",
-        meaning: "[identity] common_name = true lets the Common Name of a certificate stand for a \
-                  region. Use it as a last resort: CAs check the Common Name less strictly than \
-                  alternative names.",
+        meaning: "[identity] common_name = true lets a certificate's Common Name identify a \
+                  region. Use it only as a last resort, because CAs check the Common Name less \
+                  strictly than alternative names.",
         next: Advice::hint(
             "issue certificates with a URI or DNS name and remove [identity] common_name",
         ),
@@ -124,44 +124,41 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-010",
         title: "All regions can verify the same callers",
-        meaning: "A policy rule that names callers needs a verified signature. The regions that \
-                  verify signatures do not trust the same CAs (protocol v1) or token issuers (v2). \
-                  A region that cannot verify a caller refuses the caller's requests, whatever the \
-                  rule allows.",
+        meaning: "Policy rules about callers need a verified signature, but the regions trust \
+                  different CAs (protocol v1) or token issuers (v2). A region that cannot verify a \
+                  caller rejects their requests, whatever the rule allows.",
         next: Advice::hint("use the same ca and issuers in [policy] callers of every region"),
         test: Test::Running(authorities::of_callers),
     },
     Check {
         code: "IDENT-011",
         title: "Vault issues new certificates",
-        meaning: "A gateway gets its certificates from Vault ([identity.vault]), and the latest \
-                  attempt failed: Vault is sealed or cannot be reached, the login is refused, or \
-                  the policy or the role does not allow it. The gateway uses the old certificate \
-                  until it expires, and tries again at least every 75 seconds.",
+        meaning: "A gateway's last attempt to get a certificate from Vault ([identity.vault]) \
+                  failed. Vault is sealed or unreachable, rejected the login, or has a policy or \
+                  role that forbids it. The gateway keeps its old certificate until that expires, \
+                  and retries at least every 75 seconds.",
         next: Advice::hint(
-            "correct what the finding names; antiphon identity enrol requests a certificate by \
-             hand",
+            "fix the reported error; antiphon identity enrol requests a certificate manually",
         ),
         test: Test::Running(renewals),
     },
     Check {
         code: "IDENT-012",
         title: "Renewed certificates are used",
-        meaning: "The files of a certificate have changed, and the gateway cannot use them: the \
-                  key does not belong to the certificate, or the certificate names another region, \
-                  lacks client or server authentication, or has a CA that the list of regions lacks. \
-                  The gateway uses the old certificate until it \
-                  expires.",
+        meaning: "A gateway cannot use its changed certificate files. The key does not match, or \
+                  the certificate is for another region, lacks client or server authentication, or \
+                  comes from a CA that is not in the list of regions. The gateway keeps its old \
+                  certificate until that expires.",
         next: Advice::hint("correct the files; the gateway reads them again when they change"),
         test: Test::Running(unused),
     },
     Check {
         code: "IDENT-013",
-        title: "Callers of other regions prove who they are",
-        meaning: "A region vouches for callers of another region, and refused a request, because \
-                  its signature did not prove the caller: [[vouch.callers]] names another CA, the \
-                  certificate has expired, or no entry matches the caller. It may \
-                  also be an attack. The request reached no node.",
+        title: "Callers from other regions can be verified",
+        meaning: "A gateway refused to vouch for a caller from another region, so the request \
+                  reached no node. Either [[vouch.callers]] has a different CA or no entry for \
+                  this caller, or the caller's certificate has expired. It could also be an \
+                  attack.",
         next: Advice::hint(
             "correct [[vouch.callers]] or the caller's certificate; the gateway's log lists each \
              request (target antiphon::audit)",
@@ -171,11 +168,11 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-014",
         title: "Each region has its own CA, if CAs are bound to regions",
-        meaning: "[identity] cas binds one CA to several regions. A gateway with a certificate of this \
-                  CA can act in the name of each of them. A root above the CAs of several regions does \
-                  not count: only the CA that issues the certificates does. If all their gateways are named by \
-                  host, as the installer does, regions may share a CA. This finding is then only advice, because \
-                  the CA would have to issue a certificate for a host of the other region.",
+        meaning: "[identity] cas binds one CA to several regions, so a gateway with a certificate \
+                  from that CA can act as any of them. Only the issuing CA matters, not a shared \
+                  root. If all these gateways are listed by host name, as the installer does, this \
+                  is only advice: the CA would have to issue a certificate for the other region's \
+                  host.",
         next: Advice::hint(
             "name a CA in [identity] cas that issues certificates for this region only",
         ),

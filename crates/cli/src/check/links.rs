@@ -28,23 +28,23 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "LINK-001",
         title: "Every link is up",
-        meaning: "A link was lost or does not answer, and the other gateway had not announced that \
-                  it would leave. Messages take another route if there is one.",
+        meaning: "A link is down or unresponsive, and the other gateway did not announce a \
+                  shutdown. Messages take another route if there is one.",
         next: Advice::run_and("antiphon links", " ", "shows the reason in NOTES"),
         test: Test::Running(down),
     },
     Check {
         code: "LINK-002",
-        title: "Links open at once",
-        meaning: "A link is connected, but the two gateways have not finished exchanging adverts. \
-                  The link carries no messages before that.",
+        title: "Links open promptly",
+        meaning: "A link is connected, but cannot carry messages until its two gateways finish \
+                  exchanging adverts.",
         next: Advice::run_and("antiphon links", "; ", "the logs of both gateways have the reason"),
         test: Test::Running(opening),
     },
     Check {
         code: "LINK-003",
         title: "Both gateways of every link advertise it",
-        meaning: "One gateway advertises a link and the other does not, so no gateway uses it. The \
+        meaning: "Only one of a link's two gateways advertises it, so it is not used. The \
                   connection may be broken in one direction.",
         next: Advice::hint("run antiphon links on both gateways"),
         test: Test::Running(one_sided),
@@ -52,8 +52,9 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "LINK-004",
         title: "No link flaps",
-        meaning: "A link was lost or fell silent several times within a minute. Routes change every \
-                  time. They avoid a link that flaps until it has been stable for a while.",
+        meaning: "A link went down or became unresponsive several times within a minute, and \
+                  routes changed each time. They avoid this link until it has been stable for a \
+                  while.",
         next: Advice::run_and(
             "antiphon links",
             " ",
@@ -63,9 +64,9 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "LINK-005",
-        title: "Gateways keep to the link protocol",
-        meaning: "A gateway received something that the link protocol does not allow. The other \
-                  gateway runs an incompatible release, or has a bug.",
+        title: "Gateways follow the link protocol",
+        meaning: "A gateway received data that violates the link protocol. Its peer runs an \
+                  incompatible release, or has a bug.",
         next: Advice::run_and(
             "antiphon gateways -o wide",
             " ",
@@ -75,11 +76,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "LINK-006",
-        title: "Gateways can be reached where they advertise",
-        meaning: "A gateway dials another one at the address that it advertises, and gets no \
-                  answer. A link can still come up if the other gateway dials: then a port is open \
-                  in one direction only. While that link is up, a sibling or an unknown name is \
-                  reported only after 40 s, because DNS needs time to learn of a new pod.",
+        title: "Gateways are reachable at their advertised addresses",
+        meaning: "A gateway cannot connect to another one at its advertised address. If the port \
+                  is closed in only one direction, the other gateway can still open the link. \
+                  While that link is up, a sibling or an unresolvable name is reported only after \
+                  40 s, because DNS takes time to learn of new pods.",
         next: Advice::hint(
             "open the port, correct [link] advertise of that gateway, or set [link] dial here; if \
              the port is closed on purpose, set [link] reach = \"siblings\" there",
@@ -88,9 +89,9 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "LINK-007",
-        title: "The right gateway answers each dial",
-        meaning: "A gateway dialled another one, and a different gateway or another fabric \
-                  answered, or one of the two did not accept the other's certificate.",
+        title: "Each connection reaches the right gateway",
+        meaning: "A gateway tried to connect to another, but reached a different gateway or \
+                  fabric, or one side rejected the other's certificate.",
         next: Advice::hint(
             "compare the lists of regions of both gateways; without a list, [link] tls and [identity] names",
         ),
@@ -99,8 +100,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "LINK-008",
         title: "Every known gateway has a link",
-        meaning: "Two gateways know each other and should have a link ([link] peers allows it on \
-                  at least one side), but have never had one.",
+        meaning: "Two gateways know each other, and [link] peers allows a link on at least one \
+                  side, but they have never been linked.",
         next: Advice::hint(
             "run antiphon links on both; check [link] peers, and the port between them",
         ),
@@ -108,19 +109,17 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "LINK-009",
-        title: "Gateways keep up with what is sent to them",
-        meaning: "Messages wait for a gateway that grants no more credit: the gateway or its \
-                  broker does not keep up.",
-        next: Advice::hint(
-            "run antiphon status on that gateway, which shows its broker and what waits",
-        ),
+        title: "Gateways keep up with incoming messages",
+        meaning: "Messages are queued for a gateway that cannot accept more, because it or its \
+                  broker is too slow.",
+        next: Advice::hint("run antiphon status on that gateway to see its broker and its backlog"),
         test: Test::Running(no_credit),
     },
     Check {
         code: "LINK-010",
         title: "Gateways acknowledge what they receive",
-        meaning: "Much of what was sent to a gateway is not acknowledged. If the link is now lost \
-                  for longer than its session lasts, the fate of those messages stays unknown (in \
+        meaning: "A gateway has not acknowledged much of what was sent to it. If the link now \
+                  stays down until its session expires, those messages may be lost (they are in \
                   doubt).",
         next: Advice::run_and(
             "antiphon links",
@@ -131,17 +130,17 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "LINK-011",
-        title: "Control messages do not wait",
-        meaning: "Pings, acknowledgements and adverts wait to be sent over a link. When they wait \
-                  longer than the link's timeout, the link becomes suspect.",
-        next: Advice::hint("look for packet loss or a saturated line between the two gateways"),
+        title: "Control messages are sent promptly",
+        meaning: "Pings, acknowledgements and adverts are queued on a link. If they wait longer \
+                  than the link's timeout, it becomes suspect, and routes avoid it.",
+        next: Advice::hint("look for packet loss or a saturated WAN link between the two gateways"),
         test: Test::Running(control_waits),
     },
     Check {
         code: "LINK-012",
-        title: "No line loses packets",
-        meaning: "TCP had to repeat at least 2% of the packets to a gateway in the last 30 s, and \
-                  each loss delays messages. Routes avoid the link if there is a better one.",
+        title: "The network does not lose packets",
+        meaning: "TCP retransmitted at least 2% of the packets to a gateway in the last 30 s, \
+                  which delays messages. Routes avoid the link if there is a better one.",
         next: Advice::hint("run mtr between the two hosts to find where packets are lost"),
         test: Test::Running(|evidence| {
             bad_lines(evidence, |fault| matches!(fault, LineFault::Lossy { .. })).lacking(
@@ -155,13 +154,13 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "LINK-013",
-        title: "No queue in the network is full",
-        meaning: "Every recent ping took at least half a second longer than the best of the last \
-                  half hour. Usually, other traffic fills the line, and packets wait in a router. \
-                  The path may also have become longer.",
+        title: "The network is not congested",
+        meaning: "Every recent ping took at least half a second longer than the fastest in the \
+                  last half hour. Usually, other traffic is saturating the WAN link. The network \
+                  path may also have become longer.",
         next: Advice::hint(
-            "look for large transfers on that line; use fair queueing (fq_codel) on its router, or \
-             give the link port priority",
+            "look for large transfers on that WAN link; use fair queueing (fq_codel) on its \
+             router, or prioritise the link port",
         ),
         test: Test::Running(|evidence| {
             bad_lines(evidence, |fault| matches!(fault, LineFault::FullQueue { .. })).lacking(
@@ -175,10 +174,10 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "LINK-014",
-        title: "Large packets pass",
-        meaning: "A link can be opened only with small packets: the line drops large ones without \
-                  notice (an MTU black hole), as some VPNs do. The link works, but each new one \
-                  may take 10 s longer.",
+        title: "Large packets get through",
+        meaning: "The network silently drops large packets (an MTU black hole), as some VPNs do. \
+                  The link works with small packets, but each new link may take 10 s longer to \
+                  open.",
         next: Advice::hint(
             "let ICMP \"fragmentation needed\" pass, clamp the MSS on the VPN, or lower the MTU of \
              both hosts",

@@ -15,18 +15,18 @@ const NO_LIST: &str = "no gateway uses a list of regions";
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: IN_ORDER,
-        title: "The list of regions is in order",
-        meaning: "Gateways of one region have different signers, gateways with the same signers have \
-                  different lists, or a gateway reports a fault of its list. A gateway that lacks a \
-                  removal or a revocation still trusts what the others reject.",
+        title: "The list of regions is consistent",
+        meaning: "A region's gateways trust different signers, gateways with the same signers have \
+                  different lists, or a gateway reports a fault in its list. A gateway that has \
+                  missed a removal or revocation still trusts what the others reject.",
         next: Advice::run_and("antiphon region list", " ", "at these gateways"),
         test: Test::Running(in_order),
     },
     Check {
         code: "IDENT-021",
         title: "All linked regions are listed",
-        meaning: "A gateway that uses a list of regions has a link with a region that no operator has \
-                  admitted. The CAs in its own file let that region in.",
+        meaning: "A gateway is linked with a region that no operator has added to its list of \
+                  regions. It admitted that region because of the CAs in its own configuration.",
         next: Advice::hint(
             "admit the region with antiphon region add, and set [regions] unlisted = \"refuse\"",
         ),
@@ -34,9 +34,9 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "IDENT-022",
-        title: "The list proves the callers of listed regions",
-        meaning: "[[vouch.callers]] ca names a file for a listed region. A new CA in the list then has \
-                  no effect on its callers, and the old one stays trusted.",
+        title: "Callers of listed regions are verified with the list",
+        meaning: "[[vouch.callers]] ca sets a file for a listed region. If you change that \
+                  region's CA in the list, its callers are still verified with the old one.",
         next: Advice::hint(
             "delete ca and crl in that entry, so that the list supplies them: docs/signed-list.md#convert-a-fabric",
         ),

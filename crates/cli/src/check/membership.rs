@@ -16,7 +16,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "MEMB-001",
         title: "Every gateway is active",
-        meaning: "A gateway is starting or draining. Starting takes ten seconds at most. A \
+        meaning: "A gateway is starting or draining. Starting takes at most ten seconds, and a \
                   draining gateway stops by itself.",
         next: Advice::run("antiphon gateways"),
         test: Test::Running(states),
@@ -24,18 +24,17 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "MEMB-002",
         title: "Active gateways take messages from their broker",
-        meaning: "A gateway is active and connected to its broker, but has not joined the queue \
-                  groups (/readyz says so too). Either it has not yet exchanged adverts with \
-                  another gateway, or it has no route to other regions while a sibling has one.",
+        meaning: "A gateway is active and connected to its broker, but is not taking messages from \
+                  it, as /readyz also shows. Either it has not exchanged adverts with another \
+                  gateway yet, or only its sibling has a route to other regions.",
         next: Advice::hint("run antiphon links on that gateway: it needs a link that is up"),
         test: Test::Running(joined),
     },
     Check {
         code: "MEMB-003",
         title: "Every gateway in gossip has sent an advert",
-        meaning: "Gossip lists a gateway, or did until the gateway vanished without draining, but \
-                  no advert of it has arrived. The gateway has no link to any other, or its \
-                  adverts are refused.",
+        meaning: "Gossip lists a gateway, or did until it vanished without draining, but its \
+                  advert has never arrived. Either it has no links, or its adverts are rejected.",
         next: Advice::run_and(
             "antiphon links",
             " ",
@@ -46,10 +45,10 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "MEMB-004",
-        title: "Gossip supplies the addresses that it should",
-        meaning: "Links that carry gossip lead to a gateway, but gossip has lacked its current \
-                  address for a minute. The address in its advert is used instead, so new gateways \
-                  find it a minute late.",
+        title: "Gossip has every gateway's address",
+        meaning: "A gateway's current address has been missing from gossip for a minute, although \
+                  links that carry gossip lead to it. The address in its advert is used instead, \
+                  so new gateways find it a minute late.",
         next: Advice::hint(
             "look for \"record\" and \"gossip\" in the logs of both gateways; restart the missing \
              one if this lasts",
@@ -59,18 +58,17 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "MEMB-005",
         title: "Every known gateway can be reached",
-        meaning: "A gateway's advert is still valid, but there is no route to the gateway, while \
-                  its region can be reached. The gateway is not running, hangs, is refused, or has \
-                  lost all its links. It stays listed for three days, or until antiphon gateway \
-                  forget removes it.",
+        meaning: "A gateway is unreachable, although its region is reachable and its advert is \
+                  still valid. It has stopped, hangs, is being rejected, or has lost all its \
+                  links. It stays listed for three days, or until you run antiphon gateway forget.",
         next: Advice::hint("check the network connection to the gateway, and that it is running"),
         test: Test::Running(out_of_reach),
     },
     Check {
         code: "MEMB-006",
         title: "Another region is known",
-        meaning: "The gateway knows only its own region: no seed answers, and no other gateway has \
-                  dialled it.",
+        meaning: "The gateway knows only its own region, because no seed responds and no other \
+                  gateway has connected to it.",
         next: Advice::run_and(
             "antiphon links",
             " ",
@@ -80,10 +78,10 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "MEMB-007",
-        title: "Seeds answer",
-        meaning: "An address in [link] seeds does not answer, or what answers there is not a \
-                  gateway of this fabric. A gateway needs one working seed when it starts. It is a \
-                  problem if the gateway knows no other region, but should.",
+        title: "Seeds respond",
+        meaning: "An address in [link] seeds does not respond, or is not a gateway of this fabric. \
+                  A gateway needs one working seed when it starts. This becomes a problem if it \
+                  has not found any other region.",
         next: Advice::hint(
             "check the network connection to that address, and that its gateway is running; or correct [link] seeds",
         ),
@@ -92,19 +90,20 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "MEMB-008",
         title: "Every region has seeds",
-        meaning: "No gateway of a region that answered has a seed. If all its gateways restart at \
-                  once, none of them dials out, and the region waits until others dial it.",
-        next: Advice::hint("name a gateway of another region: [link] seeds = [\"host:port\"]"),
+        meaning: "None of a region's responding gateways has a seed. If they all restart together, \
+                  the region is cut off until another region connects to it.",
+        next: Advice::hint("add a gateway of another region: [link] seeds = [\"host:port\"]"),
         test: Test::Running(no_seeds),
     },
     Check {
         code: "MEMB-009",
         title: "Gossip has run without a restart",
-        meaning: "Gossip was restarted since the gateway started, because it crashed or a peer sent \
-                  impossible data. Links and routes were not affected; new gateways may have been \
-                  noticed late.",
+        meaning: "The gateway had to restart gossip, because it crashed or a peer sent invalid \
+                  data. Links and routes were not affected, but new gateways may have been noticed \
+                  late.",
         next: Advice::hint(
-            "look for \"gossip was restarted\" in the gateway's log, and report it; a restart of the gateway ends this finding",
+            "look for \"gossip was restarted\" in the gateway's log, and report it; restarting the \
+             gateway clears this finding",
         ),
         test: Test::Running(gossip_restarts),
     },

@@ -40,9 +40,9 @@ const NO_ANSWER: &str = "no monitoring port of a broker answered";
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "BROK-011",
-        title: "Monitoring ports of brokers answer",
-        meaning: "The monitoring port of a broker's server, named in [broker] monitors, does not \
-                  answer this command. Checks that need it stay unknown for that server.",
+        title: "Monitoring endpoints respond",
+        meaning: "A monitoring endpoint in [broker] monitors does not respond. Checks that need it \
+                  stay unknown for that server.",
         next: Advice::hint(
             "open the port with plugin.choria.stats_port and stats_address in Choria's broker, or \
              with http in nats-server; correct [broker] monitors; or run this command on the \
@@ -53,27 +53,27 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "BROK-012",
         title: "max_pending is 64 MB or more",
-        meaning: "max_pending of a server is below 64 MB. A gateway reads the \
-                  answers of a whole region. When more data waits, the server disconnects the \
-                  gateway as a slow consumer, and the data is lost.",
+        meaning: "A server's max_pending is below 64 MB. A gateway receives a whole region's \
+                  replies. If its backlog exceeds this limit, the server disconnects it as a slow \
+                  consumer, and the data is lost.",
         next: Advice::hint(RAISE_MAX_PENDING),
         test: Test::Running(max_pending),
     },
     Check {
         code: "BROK-013",
         title: "ping_interval is 30 s or less, where it can be set",
-        meaning: "A server rarely checks whether its clients are alive. A gateway that hangs keeps \
-                  receiving its share of the queue group, and these requests are lost, until the \
-                  server disconnects it after three to four intervals: six to eight minutes with \
-                  the default of 2 minutes. Choria's broker has no such setting, and does not count.",
+        meaning: "A server pings its clients too rarely. A gateway that hangs keeps getting its \
+                  share of requests, which are lost, until the server disconnects it. That takes \
+                  three to four intervals, or six to eight minutes by default. Choria's broker has \
+                  no such setting, and is exempt.",
         next: Advice::hint("set ping_interval: \"5s\" in nats-server's configuration"),
         test: Test::Running(ping_interval),
     },
     Check {
         code: "BROK-014",
         title: "No client was a slow consumer",
-        meaning: "The server has disconnected clients that read too slowly since it started: \
-                  gateways, nodes or others. The data that waited for them is lost.",
+        meaning: "Since it started, the server has disconnected gateways, nodes or other clients \
+                  for reading too slowly. Their pending data was lost.",
         next: Advice::hint(
             "curl 'MONITOR/connz?state=closed' lists them, with the reason \"Slow Consumer\"",
         ),
@@ -83,8 +83,8 @@ pub(super) const CHECKS: &[Check] = &[
         code: "BROK-015",
         title: "No leaf nodes",
         meaning: "Leaf nodes are connected to a broker. If they lead to another region's broker, \
-                  both receive the same requests (BROK-009). Leaf nodes that only connect Choria \
-                  nodes are fine.",
+                  both brokers receive the same requests (BROK-009). Leaf nodes that only connect \
+                  Choria nodes are fine.",
         next: Advice::hint(
             "curl MONITOR/leafz lists them; disconnect those that lead to a broker of another \
              region",
@@ -94,18 +94,17 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "BROK-016",
         title: "No NATS gateways",
-        meaning: "NATS gateways join a broker with other clusters. If one of them is another \
+        meaning: "NATS gateways join a broker with other clusters. If one of these is another \
                   region's broker, both receive the same requests (BROK-009).",
         next: Advice::hint(
-            "curl MONITOR/gatewayz lists them; disconnect those that are a broker of another \
-             region",
+            "curl MONITOR/gatewayz lists them; disconnect any that lead to another region's broker",
         ),
         test: Test::Running(nats_gateways),
     },
     Check {
         code: "BROK-017",
-        title: "Little data waits in brokers for gateways",
-        meaning: "Much data waits in a server for a gateway that reads too slowly. When it exceeds \
+        title: "Gateways have little backlog in their brokers",
+        meaning: "A gateway reads too slowly, and has a large backlog in a server. If that exceeds \
                   max_pending, the server disconnects the gateway.",
         next: Advice::hint(
             "run antiphon status on that gateway; raise max_pending if the server has the memory: \
@@ -116,33 +115,33 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "BROK-018",
         title: "Servers have room for clients",
-        meaning: "A server has almost as many clients as max_connections allows. Then it refuses \
-                  new ones, gateways included. A gateway that finds its server or account full closes \
-                  its readers, and may then lose answers in a large burst. That finding is only advice.",
+        meaning: "A server is close to max_connections, at which it rejects new clients, including \
+                  gateways. A gateway that finds its server or account full closes its extra \
+                  connections for replies, and may then lose replies in a large burst. That second \
+                  finding is only advice.",
         next: Advice::hint(
-            "raise max_connections of the server or the account: allow 18 for each gateway, besides \
-             nodes and clients",
+            "raise max_connections for the server or the account: allow 18 per gateway, plus nodes \
+             and clients",
         ),
         test: Test::Running(connections),
     },
     Check {
         code: "BROK-019",
         title: "Every server of a cluster is monitored",
-        meaning: "[broker] monitors leads to fewer servers than the cluster has: some are missing, or \
-                  a load balancer is in front of them. The gateway does not \
-                  see which nodes are connected to the others. Its hints stay incomplete, so \
-                  requests for single nodes go to more regions than necessary. Where each gateway is \
-                  meant to read only the server on its own machine, the finding is only advice.",
+        meaning: "[broker] monitors does not cover the whole cluster: some servers are missing, or \
+                  are behind a load balancer. The gateway cannot see their nodes, so requests for \
+                  single nodes go to more regions than necessary. If each gateway is meant to read \
+                  only its local server, this is only advice.",
         next: Advice::hint(
-            "name the monitoring port of every server in [broker] monitors, each by its own address and not that of a load balancer",
+            "list each server's own monitoring endpoint in [broker] monitors, not a load balancer",
         ),
         test: Test::Running(whole_clusters),
     },
     Check {
         code: "BROK-020",
         title: "No identity is in two regions",
-        meaning: "Nodes with one identity are connected in two regions. Both execute what is sent \
-                  to one of them, and a client counts two answers.",
+        meaning: "Nodes in two regions have the same identity. Both run any action that is sent to \
+                  that name, and the client gets two replies.",
         next: Advice::hint(
             "run choria inventory NAME in both regions; rename one node, or stop the copy",
         ),
@@ -150,9 +149,9 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "BROK-021",
-        title: "The gateways of a region use the cluster that is monitored",
-        meaning: "Servers named in [broker] monitors of one region belong to different clusters. \
-                  Messages published on one do not reach the other.",
+        title: "A region's monitored servers form one cluster",
+        meaning: "The servers in a region's [broker] monitors belong to different clusters. \
+                  Messages published in one do not reach the other.",
         next: Advice::hint(
             "give each cluster its own region name; correct [broker] servers and monitors",
         ),
@@ -160,26 +159,26 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "BROK-022",
-        title: "The lists of nodes are complete and current",
-        meaning: "The gateway that reads the region's monitoring ports did not read every server \
-                  within the last two polls. Until it does, requests for single nodes of other \
-                  regions are sent to this region too, and requests to services may not leave it.",
+        title: "Node lists are complete and current",
+        meaning: "A gateway could not read every server's monitoring endpoint in its last two \
+                  polls. Until it can, this region also receives requests for single nodes \
+                  elsewhere, and requests to services may not leave it.",
         next: Advice::run_and(
             "antiphon collectives",
             " ",
-            "shows the age of the lists; [broker] monitors must name every server by its own \
-             address, not by that of a load balancer, and each must answer",
+            "shows the age of the lists; [broker] monitors must list each server's own address, \
+             not a load balancer, and each must respond",
         ),
         test: Test::Running(interest),
     },
     Check {
         code: "BROK-023",
         title: "Servers use renewed certificates",
-        meaning: "The certificate that a broker's server presents has expired, or expires soon: \
-                  the limits are those of IDENT-001. nats-server reads renewed files only when it \
-                  reloads. With an expired certificate it accepts no new connection.",
+        meaning: "A broker's certificate has expired or expires soon, by the limits of IDENT-001. \
+                  nats-server reads renewed files only when you reload it. Once the certificate \
+                  expires, new connections fail.",
         next: Advice::hint(
-            "run nats-server --signal reload on that server, after its files were renewed",
+            "run nats-server --signal reload on that server, after renewing its files",
         ),
         test: Test::Running(certificates),
     },

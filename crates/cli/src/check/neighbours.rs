@@ -9,10 +9,10 @@ use crate::output::human;
 
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "POLI-022",
-    title: "Gateways of one region trust the same other regions",
-    meaning: "Gateways of one region have different [broker] joined. One of them exchanges \
-              messages with a region, and another does not, so that some requests get no answer.",
-    next: Advice::hint("use the same value at every gateway of the region, and reload them"),
+    title: "A region's gateways trust the same other regions",
+    meaning: "[broker] joined differs between a region's gateways. Only some of them exchange \
+                  messages with a certain region, so some requests get no reply.",
+    next: Advice::hint("use the same value on all of the region's gateways, and reload them"),
     test: Test::Running(settings),
 }];
 

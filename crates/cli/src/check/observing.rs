@@ -11,10 +11,10 @@ use crate::output::human;
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "POLI-019",
     title: "Gateways forward the same collectives after a restart",
-    meaning: "An operator has turned on a collective with antiphon observe off, and the \
-              configuration of a gateway still contains observe. After its next restart, this \
-              gateway only observes the collective again. Once all gateways of its region have \
-              restarted, clients of the region reach only their own nodes.",
+    meaning: "An operator has turned on forwarding with antiphon observe off, but a gateway's \
+                  configuration still has observe. That gateway will stop forwarding the \
+                  collective when it restarts. Once all the region's gateways have restarted, its \
+                  clients will reach only local nodes.",
     next: Advice::hint(
         "remove the collective from observe in its configuration (observe = true means all), \
          and reload the gateway",

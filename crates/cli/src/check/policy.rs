@@ -32,100 +32,101 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "POLI-001",
         title: "Every region exports a collective",
-        meaning: "A region exports no collective: its clients cannot ask other regions, and its \
-                  nodes cannot be asked. That is right for a region that only carries traffic of \
-                  others ([transit] allow).",
-        next: Advice::hint("name one: [export] collectives = [\"mcollective\"]"),
+        meaning: "A region does not export any collective, so no requests enter or leave it. That \
+                  is fine if it is only a transit region ([transit] allow).",
+        next: Advice::hint("add one: [export] collectives = [\"mcollective\"]"),
         test: Test::Running(exports_nothing),
     },
     Check {
         code: "POLI-002",
-        title: "Gateways of one region export the same",
-        meaning: "Gateways of one region have different [export] collectives. Whether a message is \
-                  forwarded depends on which of them takes it.",
-        next: Advice::hint("use the same [export] at every gateway of the region, and reload them"),
+        title: "A region's gateways export the same collectives",
+        meaning: "[export] collectives differs between a region's gateways, so whether a message \
+                  is forwarded depends on which one handles it.",
+        next: Advice::hint(
+            "use the same [export] on all of the region's gateways, and reload them",
+        ),
         test: Test::Running(exports),
     },
     Check {
         code: "POLI-003",
-        title: "Gateways of one region expect answers on the same subjects",
-        meaning: "Gateways of one region have different [broker] reply_subject or [export] \
-                  reply_subjects. An answer may arrive at a gateway that does not expect it.",
-        next: Advice::hint("use the same values at every gateway of the region"),
+        title: "A region's gateways expect replies on the same subjects",
+        meaning: "[broker] reply_subject or [export] reply_subjects differs between a region's \
+                  gateways, so a reply may reach a gateway that does not expect it.",
+        next: Advice::hint("use the same values on all of the region's gateways"),
         test: Test::Running(reply_settings),
     },
     Check {
         code: "POLI-004",
-        title: "Gateways of one region agree about transit",
-        meaning: "[transit] allow differs between gateways of one region. A region carries traffic \
-                  of other regions only if all its gateways allow it.",
-        next: Advice::hint("use the same [transit] allow at every gateway of the region"),
+        title: "A region's gateways agree about transit",
+        meaning: "[transit] allow differs between a region's gateways. A region relays other \
+                  regions' traffic only if all its gateways allow it.",
+        next: Advice::hint("use the same [transit] allow on all of the region's gateways"),
         test: Test::Running(transit),
     },
     Check {
         code: "POLI-005",
-        title: "Answers to --reply-to come back",
-        meaning: "A client asked for answers on a subject of its own (choria req --reply-to), and \
-                  its region does not allow answers there. They were dropped as \
-                  reply-subject-refused. Requests for answers on reserved subjects are dropped \
-                  too: those of NATS, JetStream, inboxes, requests and federations.",
+        title: "Replies to --reply-to come back",
+        meaning: "A client requested replies on a custom subject (choria req --reply-to) that its \
+                  region does not allow, so they were dropped as reply-subject-refused. Subjects \
+                  reserved for NATS, JetStream, inboxes, requests and federations are never \
+                  allowed.",
         next: Advice::hint("allow the subject in [export] reply_subjects of the client's region"),
         test: Test::Running(reply_to),
     },
     Check {
         code: "POLI-006",
         title: "Entries of [export] reply_subjects have an effect",
-        meaning: "An entry of [export] reply_subjects covers request, system, JetStream, inbox or \
-                  federation subjects. Answers are never published on those, whatever is \
-                  configured.",
-        next: Advice::hint("name a subject of your own, such as \"reports.>\""),
+        meaning: "An entry in [export] reply_subjects covers request, system, JetStream, inbox or \
+                  federation subjects. Gateways never publish replies there, whatever you \
+                  configure.",
+        next: Advice::hint("use your own subject, such as \"reports.>\""),
         test: Test::Running(useless_reply_subjects),
     },
     Check {
         code: "POLI-007",
         title: "[federation] names lead to regions that exist",
-        meaning: "A name for clients in federated mode leads to a region that no gateway knows. \
-                  Messages for it are dropped.",
+        meaning: "A name that federated clients use points to a region that no gateway knows, so \
+                  messages for it are dropped.",
         next: Advice::hint("correct the region in [federation] names"),
         test: Test::Running(federation_regions),
     },
     Check {
         code: "POLI-008",
-        title: "[federation] names mean the same at every gateway of a region",
-        meaning: "Gateways of one region offer different names to clients in federated mode, or \
-                  use one name for different regions.",
-        next: Advice::hint("use the same [federation] names at every gateway of the region"),
+        title: "A region's gateways have the same [federation] names",
+        meaning: "A region's gateways offer different names to federated clients, or map the same \
+                  name to different regions.",
+        next: Advice::hint("use the same [federation] names on all of the region's gateways"),
         test: Test::Running(federation_names),
     },
     Check {
         code: "POLI-009",
-        title: "[link] peers and costs name regions that exist",
-        meaning: "[link] peers or [link] costs names a region that no gateway knows.",
+        title: "[link] peers and costs list only known regions",
+        meaning: "[link] peers or [link] costs lists a region that no gateway knows.",
         next: Advice::hint("correct the name, or remove it"),
         test: Test::Running(peers),
     },
     Check {
         code: "POLI-010",
-        title: "[identity] names names regions that exist",
+        title: "[identity] names lists only known regions",
         meaning: "[identity] names maps host names to a region that no gateway knows.",
         next: Advice::hint("correct the name, or remove it"),
         test: Test::Running(identity_names),
     },
     Check {
         code: "POLI-011",
-        title: "Some gateway dials between any two regions",
-        meaning: "Neither of two regions has the other in its [link] peers, so they never link. \
-                  That is right for a star topology, if a third region carries their traffic.",
+        title: "Any two regions may link",
+        meaning: "Two regions never link, because neither has the other in [link] peers. That is \
+                  fine in a star topology, if a third region relays their traffic.",
         next: Advice::hint("add one of the two to [link] peers of the other"),
         test: Test::Running(no_dialler),
     },
     Check {
         code: "POLI-012",
-        title: "Regions refuse only what their policies should",
-        meaning: "Messages were dropped within the last five minutes because a region does not \
-                  export, accept or carry them, a caller was not verified, events exceed their \
-                  limit, or a rule denies the ping of this command. Other messages that a rule or \
-                  a rate limit refuses are only noted in the result.",
+        title: "Policies reject only what they should",
+        meaning: "Messages were dropped in the last five minutes, because a region does not \
+                  export, accept or relay them, a caller was not verified, events exceeded their \
+                  limit, or a rule denied this command's ping. Other rejections by rules or rate \
+                  limits are only noted in the result.",
         next: Advice::run_and(
             "antiphon drops",
             " ",
@@ -135,18 +136,18 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "POLI-013",
-        title: "Policies name regions that exist",
-        meaning: "A rule of a policy names a region that no gateway knows. The rule never matches.",
-        next: Advice::hint("correct the name in the [policy] file, then antiphon policy apply"),
+        title: "Policies refer only to known regions",
+        meaning: "A policy rule refers to a region that no gateway knows, so it never matches.",
+        next: Advice::hint("correct the name in the [policy] file, then run antiphon policy apply"),
         test: Test::Running(policy_regions),
     },
     Check {
         code: "POLI-014",
-        title: "Gateways of one region hold the same policy",
-        meaning: "Gateways of one region have different policies. Whether a message passes depends \
-                  on which of them takes it.",
+        title: "A region's gateways have the same policy",
+        meaning: "A region's gateways have different policies, so whether a message is allowed \
+                  depends on which one handles it.",
         next: Advice::hint(
-            "use the same [policy] file at every gateway of the region, then run antiphon policy \
+            "use the same [policy] file on all of the region's gateways, then run antiphon policy \
              apply",
         ),
         test: Test::Running(policies),
@@ -155,9 +156,9 @@ pub(super) const CHECKS: &[Check] = &[
         code: "POLI-015",
         title: "No operator has halted anything",
         meaning: "An operator has halted a collective, a caller or the requests between two \
-                  regions, or has taken links out of use. Halted requests are dropped as halted; \
-                  messages for unused links take other routes. Such an order expires within a \
-                  month, unless it was given with --forever.",
+                  regions, or has disabled links. Halted requests are dropped, and messages avoid \
+                  disabled links. These orders expire within a month, unless they were given with \
+                  --forever.",
         next: Advice::hint(
             "run antiphon resume, or antiphon link up REGION, once the reason is gone",
         ),
@@ -166,32 +167,27 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "POLI-016",
         title: "No policy denies everything",
-        meaning: "The policy of a region allows no request at all: neither a rule nor the default \
-                  does. That is right for a region that should stay separate.",
-        next: Advice::run_and(
-            "antiphon policy show",
-            "; ",
-            "add a rule that allows: docs/policy.md",
-        ),
+        meaning: "A region's policy does not allow any request, either by a rule or by default. \
+                  That is fine if the region should stay isolated.",
+        next: Advice::run_and("antiphon policy show", "; ", "add an allow rule: docs/policy.md"),
         test: Test::Running(refused::everything),
     },
     Check {
         code: "POLI-017",
         title: "Regions export the collectives of their nodes",
-        meaning: "A region has nodes in a collective that other regions export, and does not export \
-                  it itself. Clients of other regions do not reach these nodes.",
-        next: Advice::hint("add it to [export] collectives at the gateways of that region"),
+        meaning: "A region has nodes in a collective that only other regions export, so clients \
+                  there cannot reach these nodes.",
+        next: Advice::hint("add it to [export] collectives on that region's gateways"),
         test: Test::Running(collectives::exported),
     },
     Check {
         code: "POLI-018",
-        title: "Gateways of one region observe the same collectives",
-        meaning: "Some gateways of a region forward the requests of a collective, and others only \
-                  observe them. Nothing is lost, but the observing ones do not share the work, and \
-                  do not replace the others.",
+        title: "A region's gateways observe the same collectives",
+        meaning: "Some of a region's gateways forward a collective's requests, while others only \
+                  observe them. Nothing is lost, but the observing gateways do not share the load, \
+                  and cannot take over.",
         next: Advice::hint(
-            "use the same observe in the configuration of every gateway of the region, and reload \
-             them",
+            "use the same observe setting on all of the region's gateways, and reload them",
         ),
         test: Test::Running(observed),
     },

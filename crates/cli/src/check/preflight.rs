@@ -32,21 +32,19 @@ pub(super) const CHECKS: &[&[Check]] = &[FILES, places::CHECKS, broker::CHECKS];
 const FILES: &[Check] = &[
     Check {
         code: "PRE-001",
-        title: "The configuration is good",
-        meaning: "The configuration has errors, each with its line and key: unknown keys, invalid \
-                  values, certificates that cannot be read or have expired, keys that do not \
-                  belong to their certificate, names that do not agree with the certificate. The \
-                  gateway does not start with it.",
+        title: "The configuration is valid",
+        meaning: "The gateway would not start with this configuration. Each error shows its line \
+                  and key. Errors include unknown keys, invalid values, unreadable or expired \
+                  certificates, and private keys or names that do not match their certificate.",
         next: Advice::hint("correct it; antiphon config check FILE checks it again"),
         test: Test::Preflight(configuration),
     },
     Check {
         code: "PRE-002",
         title: "Certificates are signed by the configured CA",
-        meaning: "A certificate is not signed by the CA bundle that is configured with it, or \
-                  lacks a usage that it needs: links are dialled and accepted, so their \
-                  certificate needs client and server authentication. Other gateways with the same \
-                  bundle will refuse it.",
+        meaning: "A certificate is not signed by its configured CA bundle, or lacks a required \
+                  usage: link certificates need both client and server authentication. Other \
+                  gateways with the same bundle will reject it.",
         next: Advice::hint(
             "add intermediates to the certificate's file and the root to the CA's file, or have \
                it issued for both usages",
@@ -56,36 +54,35 @@ const FILES: &[Check] = &[
     Check {
         code: "PRE-003",
         title: "No certificate expires soon",
-        meaning: "A certificate expires within 30 days, and less than a sixth of its lifetime is \
-                  left. Or a CA above it expires within 30 days.",
+        meaning: "A certificate expires within 30 days and has less than a sixth of its lifetime \
+                  left, or a CA in its chain expires within 30 days.",
         next: Advice::hint("renew it, and make sure that it is renewed automatically"),
         test: Test::Preflight(expiry),
     },
     Check {
         code: "PRE-004",
-        title: "Only the gateway's user and group have access to keys",
-        meaning: "Every user of this host may read or replace a key. With the key, any program can \
-                  pretend to be this gateway.",
-        next: Advice::hint("chmod 600 the key's file, owned by the user that runs the gateway"),
+        title: "Only the gateway's user and group can access keys",
+        meaning: "Any user on this host can read or replace a key, and so impersonate this \
+                  gateway.",
+        next: Advice::hint("chmod 600 the key file, and make the gateway's user its owner"),
         test: Test::Preflight(open_keys),
     },
     Check {
         code: "PRE-024",
-        title: "One CA speaks for all regions, or each for its own",
-        meaning: "Several CAs in [link] tls.ca can sign certificates for any region, so the \
-                  owner of any of them can run a gateway in the name of every region. During a \
-                  rollover of the CA this is normal. Or [identity] cas binds one CA to several \
-                  regions, so that each of them can run gateways of the others. That is only advice if \
-                  gateways are named by host.",
+        title: "Regions share one CA, or each has its own",
+        meaning: "Several CAs in [link] tls.ca can sign certificates for any region, so each CA's \
+                  owner can impersonate every region. This is normal while you replace a CA. Or \
+                  [identity] cas binds one CA to several regions, which can then impersonate each \
+                  other. That is only advice if gateways are listed by host name.",
         next: Advice::hint("[identity] cas = { us = \"us-ca.pem\" } binds a CA to its region"),
         test: Test::Preflight(general_cas),
     },
     Check {
         code: "PRE-005",
-        title: "Enough files may be opened",
-        meaning: "The limit of open files is low for this command, and so for a gateway that is \
-                  started in the same way. Each link needs two, each operator's command and each \
-                  scrape one.",
+        title: "The open file limit is high enough",
+        meaning: "This command has a low open file limit, and so would a gateway that is started \
+                  the same way. A gateway needs two files per link, and one per operator command \
+                  or scrape.",
         next: Advice::hint(
             "set LimitNOFILE=65536 in the systemd unit, or raise the ulimits of the container",
         ),
@@ -94,19 +91,19 @@ const FILES: &[Check] = &[
     Check {
         code: "PRE-006",
         title: "The clock agrees with the broker's",
-        meaning: "The clocks of this host and of the broker's differ. Nodes refuse requests that are \
-                  older than their time to live, or from the future.",
+        meaning: "This host's clock differs from the broker's. Nodes reject requests that are \
+                  older than their time to live, or that come from the future.",
         next: Advice::hint("run chronyc tracking, or timedatectl, on both hosts"),
         test: Test::Preflight(clock),
     },
     Check {
         code: "PRE-023",
         title: "Vault signs the certificate",
-        meaning: "[identity.vault] is configured, and Vault does not sign the certificate: it \
-                  cannot be reached or is sealed, refuses the login, or the policy or the role \
-                  does not allow it. (The check has Vault sign a certificate that lasts a minute, \
-                  and throws it away. It does not unwrap a wrapped secret id.)",
-        next: Advice::hint("correct what the finding names; deploy/vault/setup configures Vault"),
+        meaning: "Vault ([identity.vault]) does not sign the certificate. It is sealed or \
+                  unreachable, rejects the login, or has a policy or role that forbids it. The \
+                  check requests a one-minute certificate and discards it. It does not unwrap a \
+                  wrapped secret id.",
+        next: Advice::hint("fix the reported error; deploy/vault/setup configures Vault"),
         test: Test::Preflight(vault),
     },
 ];

@@ -24,24 +24,23 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "MEMB-010",
         title: "As many regions as expected",
-        meaning: "The number of known regions is not the one that --expect-regions gives.",
+        meaning: "The number of known regions differs from --expect-regions.",
         next: Advice::run("antiphon regions"),
         test: Test::Running(expected_regions),
     },
     Check {
         code: "MEMB-011",
         title: "As many gateways as expected",
-        meaning: "The number of gateways that are active and can be reached is not the one that \
-                  --expect-gateways gives.",
+        meaning: "The number of active, reachable gateways differs from --expect-gateways.",
         next: Advice::run("antiphon gateways"),
         test: Test::Running(expected_gateways),
     },
     Check {
         code: "MEMB-012",
         title: "Every region has two gateways",
-        meaning: "Only one gateway of a region works. The region is cut off while that gateway \
-                  restarts, and no other takes over when it fails. Sites that have only one \
-                  gateway, and a single broker with its single gateway, are only noted.",
+        meaning: "A region has only one working gateway, so it is cut off whenever that gateway \
+                  restarts or fails. For a site with one gateway, or a single broker with one \
+                  gateway, this is only a note.",
         next: Advice::hint(
             "start a second gateway in that region; if one is enough, add MEMB-012 to [check] accept",
         ),
@@ -50,8 +49,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "MEMB-013",
         title: "Every region has a gateway that can publish",
-        meaning: "No gateway of a region is active and connected to its broker. Requests for the \
-                  region's nodes wait, and are dropped after some seconds.",
+        meaning: "None of a region's gateways is active and connected to its broker. Requests for \
+                  its nodes wait for a few seconds, and are then dropped.",
         next: Advice::run_and(
             "antiphon gateways",
             " ",
@@ -62,8 +61,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "MEMB-014",
         title: "All gateways know the same gateways",
-        meaning: "Gateways hold different adverts. Within a few seconds of a change this is \
-                  normal. If it lasts, adverts are lost or refused.",
+        meaning: "Gateways have different sets of adverts. This is normal for a few seconds after \
+                  a change. If it lasts, adverts are being lost or rejected.",
         next: Advice::hint(
             "compare antiphon gateways on both; antiphon status -o json lists refused adverts",
         ),
@@ -72,8 +71,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "MEMB-015",
         title: "Adverts are current everywhere",
-        meaning: "A gateway holds an outdated advert of another one: from before that one's \
-                  restart, or many versions old. It computes its routes from old data.",
+        meaning: "A gateway computes routes from an outdated advert, which dates from before its \
+                  sender restarted, or is many versions old.",
         next: Advice::run_and(
             "antiphon gateways -o json",
             " ",
@@ -83,18 +82,18 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "MEMB-016",
-        title: "Every gateway answers",
-        meaning: "A known gateway did not answer this command. The other checks use what other \
-                  gateways know about it.",
+        title: "Every gateway responds",
+        meaning: "A known gateway did not respond to this command. The other checks rely on what \
+                  other gateways know about it.",
         next: Advice::hint("run antiphon status on that gateway"),
         test: Test::Running(silent),
     },
     Check {
         code: "MEMB-017",
         title: "Every region in [spokes] acts as a site",
-        meaning: "[spokes] matches a region whose gateway has not accepted that, because it has no \
-                  seeds, a seed has not answered, or one does not name it as a site. It dials and \
-                  expects the other sites.",
+        meaning: "[spokes] matches a region that does not act as a site, and still connects to and \
+                  expects the other sites. Its gateway has no seeds, or a seed has not responded \
+                  or does not list it as a site.",
         next: Advice::hint("list all gateways of the hub, and no others, in its [link] seeds"),
         test: Test::Running(no_spoke),
     },

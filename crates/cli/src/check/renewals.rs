@@ -7,9 +7,9 @@ use super::{Advice, Check, Evidence, Outcome, Test};
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "IDENT-030",
     title: "Renewed certificates have a known CA",
-    meaning: "A gateway uses a renewed certificate that the CAs beside it reject, although they \
-              accepted the one before. Unless its peers know more CAs, they refuse its next \
-              connection.",
+    meaning: "A gateway's own CA bundle rejects its renewed certificate, although it accepted \
+                  the previous one. Unless its peers trust more CAs, they will reject its next \
+                  connection.",
     next: Advice::hint(
         "append the intermediate CA to the certificate's file, or add the new CA to all ca files",
     ),

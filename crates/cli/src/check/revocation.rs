@@ -12,21 +12,22 @@ const NO_LISTS: &str = "no gateway has a revocation list for links";
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-015",
-        title: "Revocation lists apply wherever their CA is trusted",
-        meaning: "A gateway has the revocation list of a CA in [link] tls.crl, but trusts the CA \
-                  for callers without that list. Or another gateway has no list of a CA that has \
-                  revoked certificates. Revoked gateways or callers are still accepted there.",
+        title: "CRLs apply wherever their CA is trusted",
+        meaning: "A gateway has a CA's CRL in [link] tls.crl, but does not apply it to callers. Or \
+                  another gateway lacks the CRL of a CA that has revoked certificates. Revoked \
+                  gateways or callers are still accepted there.",
         next: Advice::hint(
-            "add the list to crl beside that ca: docs/reference/certificates.md#revoke-a-certificate",
+            "add the CRL to crl, next to that ca: \
+             docs/reference/certificates.md#revoke-a-certificate",
         ),
         test: Test::Running(applied),
     },
     Check {
         code: "IDENT-016",
-        title: "Revocation lists for links are current",
-        meaning: "A list in [link] tls.crl is past the time at which its CA promised the next one. \
-                  It still applies, but certificates that were revoked since are accepted.",
-        next: Advice::hint("copy the CA's newest list over the file, and do that regularly"),
+        title: "CRLs for links are current",
+        meaning: "A CRL in [link] tls.crl is past its next update date. It still applies, but \
+                  certificates that were revoked later are accepted.",
+        next: Advice::hint("replace the file with the CA's newest CRL, and do that regularly"),
         test: Test::Running(current),
     },
 ];

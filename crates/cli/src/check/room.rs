@@ -11,9 +11,9 @@ const ADVICE: &str = "see docs/reference/signed-list.md#room-for-revocations";
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "IDENT-031",
     title: "The list has room for revocations",
-    meaning: "The revocations of a region fill their room even when they are merged. The next CRL \
-              is refused. From 75 % on, the command prints a warning that does not change its \
-              exit code.",
+    meaning: "A region's revocations have used up their space in the list, even after merging, \
+                  so its next CRL will be rejected. From 75%, the command prints a warning, \
+                  without changing its exit code.",
     next: Advice::hint(ADVICE),
     test: Test::Running(has_room),
 }];

@@ -29,10 +29,10 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "ROUTE-001",
         title: "Every region can be reached",
-        meaning: "A gateway knows a region and has no route to it. What is sent there waits for some \
-                  seconds and is dropped as no-route. Two regions with [link] reach = \"siblings\" \
-                  need a third one that carries their traffic. A site reaches other data centres \
-                  only if its hub has [transit] allow = true.",
+        meaning: "A gateway has no route to a known region. Messages for it wait for a few \
+                  seconds, and are then dropped as no-route. Two regions with [link] reach = \
+                  \"siblings\" need a transit region between them. A site reaches other data \
+                  centres only if its hub has [transit] allow = true.",
         next: Advice::run_and(
             "antiphon routes",
             " ",
@@ -43,9 +43,10 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "ROUTE-002",
         title: "Every route has a backup",
-        meaning: "Only one neighbour leads to a region, and no other could take over at once. When \
-                  it fails, nothing is delivered until new routes are computed, or until it is \
-                  back. (Regions with a single gateway are reported by MEMB-012.) If transit would give two regions a second route, this is advice, which changes no exit code.",
+        meaning: "A region is reachable through only one neighbour. If that fails, nothing is \
+                  delivered until it returns or new routes are computed. If transit would provide \
+                  a second route, this is only advice, and changes no exit code. MEMB-012 reports \
+                  regions with a single gateway.",
         next: Advice::run_and(
             "antiphon routes",
             " ",
@@ -56,18 +57,18 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "ROUTE-003",
-        title: "Regions that allow transit give others a second route",
-        meaning: "A third region allows transit, but could not carry the traffic between two others \
-                  if their direct links were lost: it lacks a route to one of them. Pairs for \
-                  which no third region allows transit do not count. Nor do those for which \
-                  carriers or shut_out in a policy excludes every such region.",
+        title: "Transit regions provide a second route",
+        meaning: "A region allows transit, but could not relay traffic between two others if their \
+                  direct links failed, because it has no route to one of them. Pairs are ignored \
+                  if no region allows transit for them, or if carriers or shut_out in a policy \
+                  excludes all that do.",
         next: Advice::run_and("antiphon topology", " ", "shows which links are missing"),
         test: Test::Running(backups::detour),
     },
     Check {
         code: "ROUTE-004",
-        title: "Gateways of one region are linked with each other",
-        meaning: "Two gateways of one region have no link. If one of them loses its links to other \
+        title: "A region's gateways are linked with each other",
+        meaning: "Two gateways of one region are not linked. If one loses its links to other \
                   regions, it cannot send through the other.",
         next: Advice::hint(
             "run antiphon links on both. If they cannot reach each other at [link] advertise, as \
@@ -78,30 +79,31 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "ROUTE-005",
         title: "Regions that dial each other are linked directly",
-        meaning: "Two regions are configured to dial each other and have no link at all; their \
-                  traffic goes through others.",
+        meaning: "Two regions are configured to connect to each other, but have no link. Their \
+                  traffic goes through other regions.",
         next: Advice::run_and("antiphon links", " ", "shows why the other region does not answer"),
         test: Test::Running(direct),
     },
     Check {
         code: "ROUTE-006",
         title: "Queues are far from their limit",
-        meaning: "Messages pile up for a region that cannot be reached or is slower than the \
-                  traffic for it. When the queue is full, messages are dropped as queue-full. \
-                  Other regions are not affected. Events and registration data have queues of \
-                  their own, each with a quarter of queue_bytes.",
+        meaning: "Messages are piling up for a region that is unreachable or too slow. Once its \
+                  queue is full, they are dropped as queue-full. Other regions are not affected. \
+                  Events and registration data have separate queues, each with a quarter of \
+                  queue_bytes.",
         next: Advice::run_and(
             "antiphon routes",
             " ",
-            "shows what waits; set [limits] queue_bytes above that limit if the region is only slow",
+            "shows the backlog; set [limits] queue_bytes above that limit if the region is only \
+             slow",
         ),
         test: Test::Running(queues),
     },
     Check {
         code: "ROUTE-007",
         title: "At least two regions export every collective",
-        meaning: "Only one region exports a collective, so none of its messages leave the region. \
-                  Either [export] lacks it elsewhere, or its name has a typo.",
+        meaning: "Only one region exports a collective, so its messages never leave that region. \
+                  Either its name is misspelt, or it is missing from [export] elsewhere.",
         next: Advice::hint(
             "add the collective to [export] collectives in another region, or remove it here",
         ),

@@ -29,10 +29,10 @@ const SLOW: Duration = Duration::from_secs(1);
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "RUNT-001",
-        title: "Gateways may open enough files",
-        meaning: "A gateway may open only few files, or has almost reached its limit. Each link \
-                  needs two, each operator's command and each scrape one. At the limit, the \
-                  gateway accepts no new connection.",
+        title: "Gateways can open enough files",
+        meaning: "A gateway's open file limit is low, or almost reached. It needs two files per \
+                  link, and one per operator command or scrape. At the limit, it cannot accept new \
+                  connections.",
         next: Advice::hint(
             "set LimitNOFILE=65536 in the systemd unit, or raise the ulimits of the container",
         ),
@@ -41,8 +41,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "RUNT-002",
         title: "Gateways have memory left",
-        meaning: "A gateway uses most of the memory that it may have. [limits] restricts how much \
-                  may wait for each region.",
+        meaning: "A gateway is close to its memory limit. [limits] controls how much it may queue \
+                  for each region.",
         next: Advice::hint(
             "give the gateway more memory, or lower [limits] queue_bytes and intake_bytes",
         ),
@@ -51,39 +51,40 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "RUNT-003",
         title: "No command was lost inside a gateway",
-        meaning: "A gateway could not queue a command for one of its own links or its broker \
-                  connection. The queues are large enough that this never happens: it is a bug.",
+        meaning: "A gateway could not queue a command for one of its links or its broker \
+                  connection. This should never happen, and is a bug.",
         next: Advice::hint(
-            "report it, with the log and the output of antiphon status -o json; a restart of the gateway ends this finding",
+            "report it, with the log and the output of antiphon status -o json; restarting the \
+             gateway clears this finding",
         ),
         test: Test::Running(overflows),
     },
     Check {
         code: "RUNT-004",
         title: "No message was dropped by a bug",
-        meaning: "A message was dropped with the reason internal: the gateway was in a state that \
+        meaning: "A message was dropped as internal, because the gateway reached a state that \
                   should be impossible.",
         next: Advice::hint(
-            "report it, with the log and the output of antiphon drops -o json; a restart of the gateway ends this finding",
+            "report it, with the log and the output of antiphon drops -o json; restarting the \
+             gateway clears this finding",
         ),
         test: Test::Running(defects),
     },
     Check {
         code: "RUNT-005",
         title: "No message was lost between regions recently",
-        meaning: "Messages between regions were dropped within the last five minutes. The reason \
-                  shows where to look. Those for a new region no longer count once it has linked. \
-                  Those for a site that was away do not count.",
+        meaning: "Messages between regions were dropped in the last five minutes, and the reason \
+                  shows where to look. The check ignores messages for a site that was away, and \
+                  for a new region that has since linked.",
         next: Advice::run_and("antiphon drops", " ", "at the gateway that dropped them"),
         test: Test::Running(losses::recently),
     },
     Check {
         code: "RUNT-006",
         title: "Few messages are in doubt",
-        meaning: "The fate of more than one message in a thousand of the last five minutes \
-                  is unknown: a gateway died with \
-                  messages in memory, a link was lost for longer than its session lasts, or \
-                  receipts did not come back.",
+        meaning: "More than one in a thousand messages of the last five minutes may have been \
+                  lost. A gateway died while holding messages, a link stayed down until its \
+                  session expired, or receipts did not come back.",
         next: Advice::run_and(
             "antiphon collectives",
             " ",
@@ -94,19 +95,18 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "RUNT-007",
         title: "Clocks agree",
-        meaning: "The clock of a host is wrong. Nodes refuse requests that are older than their \
-                  time to live (60 s unless configured) or come from the future. Gateways ignore \
-                  beacons that are two minutes off, and relayed adverts that are ten minutes old. \
-                  (Each clock is compared with the others and with that of this host.)",
+        meaning: "A host's clock differs from the other gateways' or from this host's. Nodes \
+                  reject requests that are older than their time to live (60 s by default), or \
+                  that come from the future. Gateways ignore beacons that are two minutes off, and \
+                  relayed adverts that are ten minutes old.",
         next: Advice::hint("run chronyc tracking, or timedatectl, on that host"),
         test: Test::Running(skew),
     },
     Check {
         code: "RUNT-008",
-        title: "No clock has jumped within the hour",
-        meaning: "The clock of a gateway's host was set by a second or more while the gateway ran. \
-                  The fabric's own timeouts are not affected; the time to live of Choria's \
-                  requests is.",
+        title: "No clock has jumped in the last hour",
+        meaning: "A gateway's clock jumped by a second or more. This affects the time to live of \
+                  Choria's requests, but not the fabric's own timeouts.",
         next: Advice::hint(
             "run chronyc tracking on that host: NTP should adjust the clock gradually",
         ),
@@ -114,19 +114,21 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "RUNT-009",
-        title: "Gateways answer quickly",
-        meaning: "A gateway took more than a second to answer, besides the time on the network: the \
+        title: "Gateways respond quickly",
+        meaning: "A gateway took more than a second to respond, not counting network delay. The \
                   gateway or its host is overloaded.",
-        next: Advice::hint("look at the load of that host, and run antiphon status there"),
+        next: Advice::hint("check that host's load, and run antiphon status there"),
         test: Test::Running(slow_answers),
     },
     Check {
         code: "RUNT-010",
         title: "Audit logs are complete",
-        meaning: "Requests are missing in the audit log of a region: a gateway cannot write the \
-                  log, or keeps none although other gateways of the region do. Each request \
-                  reaches only one of them.",
-        next: Advice::hint("make room on the disk of [audit] file, or use a faster one"),
+        meaning: "A region's audit log is missing requests, because one gateway cannot write its \
+                  log, or keeps none although its siblings do. Each request passes through only \
+                  one of them.",
+        next: Advice::hint(
+            "free some space on the disk that holds [audit] file, or use a faster disk",
+        ),
         test: Test::Running(audit_logs),
     },
 ];

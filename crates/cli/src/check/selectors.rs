@@ -7,18 +7,18 @@ use super::{Advice, Check, Evidence, Finding, Outcome, Test};
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "POLI-021",
-        title: "Every rule of a policy can match",
-        meaning: "A rule of a policy names a caller, an agent or something else that no request has. A \
-              rule that denies such a name denies nothing. Gateways accept it if it is in their \
-              file at their start.",
-        next: Advice::hint("correct the name in the [policy] file, then antiphon policy apply"),
+        title: "Every policy rule can match",
+        meaning: "A policy rule has a caller, agent or other value that no request can match, so \
+                  it allows or denies nothing. Gateways still accept such a rule from their file \
+                  at startup.",
+        next: Advice::hint("correct the name in the [policy] file, then run antiphon policy apply"),
         test: Test::Running(unmatched),
     },
     Check {
         code: "POLI-026",
         title: "The newest policy is in force",
-        meaning: "A gateway was given a policy that has mistakes, or whose file cannot be read. The \
-              policy before it stays in force until a restart, at which the gateway may fail.",
+        meaning: "A gateway's new policy is invalid or unreadable. The previous policy stays in \
+                  force until the gateway restarts, and that restart may fail.",
         next: Advice::run_and("antiphon policy show", " ", "at that gateway lists the mistakes"),
         test: Test::Running(|evidence| {
             let refused = evidence.findings(|fault| matches!(fault, Fault::PolicyRefused(_)));
@@ -28,8 +28,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "POLI-030",
         title: "No policy comes from an empty file",
-        meaning: "A gateway has started with an empty policy file, as a failed template or a full disk \
-              leaves it. None of the rules that the file had is in force.",
+        meaning: "A gateway started with an empty policy file, perhaps because of a failed \
+                  template or a full disk. None of its previous rules are in force.",
         next: Advice::run_and(
             "antiphon policy apply",
             " ",

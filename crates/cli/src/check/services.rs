@@ -16,10 +16,11 @@ const SAMPLE_MIN: u32 = 5;
 
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "BROK-025",
-    title: "Questions about services cost the brokers little",
-    meaning: "Before a request to a service leaves its region, a gateway asks the monitoring ports \
-              for a local service. Each server then walks all its subscriptions. In the last five \
-              minutes, these questions were frequent or slow. After 0.9 s, the request is lost.",
+    title: "Service lookups put little load on brokers",
+    meaning: "Before forwarding a request to a service, a gateway looks for a local one \
+                  through the monitoring endpoints, which makes each server scan all its \
+                  subscriptions. In the last five minutes, these lookups were frequent or slow. If \
+                  one takes over 0.9 s, the request is lost.",
     next: Advice::hint(
         "check the monitoring port; if the region never offers the service, list it in [services] remote",
     ),

@@ -5,11 +5,11 @@ use crate::output::human;
 
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "IDENT-017",
-    title: "Only the listed CAs prove callers",
-    meaning: "[policy.callers] ca contains a CA and a root above it. Every other CA below that \
-                  root can then issue a certificate for any caller. That matters if other teams have \
-                  CAs below the same root. Nodes with such a file have the same weakness: see \
-                  \"Callers below a shared root\" in docs/reference/certificates.md.",
+    title: "Only the listed CAs can verify callers",
+    meaning: "[policy.callers] ca contains both a CA and its root, so any other CA under that \
+                  root can issue a certificate for any caller. This matters if other teams share \
+                  the root. Nodes with such a file have the same weakness: see \"Callers below a \
+                  shared root\" in docs/reference/certificates.md.",
     next: Advice::hint(
         "list every CA that issues certificates of callers in that file, and set \
              [policy.callers] other_cas = false",

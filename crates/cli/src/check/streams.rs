@@ -16,31 +16,31 @@ pub(super) const CHECKS: &[Check] = &[
         code: "STRM-001",
         title: "Copies of buckets are up to date",
         meaning: "A gateway cannot update the copy of a key-value bucket, or cannot read a bucket \
-                  that it sends. Nodes keep reading the values that their region has.",
+                  that it sends. Nodes keep reading their region's old values.",
         next: Advice::hint("look up the reason in docs/tools/buckets.md"),
         test: Test::Running(current),
     },
     Check {
         code: "STRM-002",
-        title: "Copies of buckets equal their home",
-        meaning: "Some keys of a copy differ from the home bucket, a client has written to a copy \
-                  in the last hour, or the gateways of one region have different [buckets].",
+        title: "Copies of buckets match the original",
+        meaning: "Some keys in a copy differ from the home bucket, a client wrote to a copy in the \
+                  last hour, or [buckets] differs between a region's gateways.",
         next: Advice::hint("look up the reason in docs/tools/buckets.md"),
         test: Test::Running(equal),
     },
     Check {
         code: "STRM-003",
         title: "A bucket in several regions is copied",
-        meaning: "Several regions have a key-value bucket of the same name, and none is a copy of \
-                  the other. A value that is put in one region does not reach the nodes of the others.",
+        meaning: "Several regions have independent key-value buckets with the same name. A value \
+                  that you put in one region does not reach nodes in the others.",
         next: Advice::hint("choose a home region and set [buckets], or rename the buckets"),
         test: Test::Running(buckets),
     },
     Check {
         code: "STRM-004",
         title: "No governor is in several regions",
-        meaning: "Several regions have a governor of the same name. Each has its own slots, so more \
-                  nodes may run at once than one of them allows.",
+        meaning: "Several regions have a governor with the same name. Each has its own slots, so \
+                  more nodes may run at once than you intended.",
         next: Advice::hint(
             "divide the slots between the regions, and give each governor its own name",
         ),
@@ -49,16 +49,16 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "STRM-005",
         title: "Copies of buckets have as many replicas as their home",
-        meaning: "A cluster stores a copy on fewer servers than the home region does. With one \
-                  replica, nodes cannot read the bucket while that server is down.",
+        meaning: "A copy has fewer replicas than its home bucket. With one replica, nodes cannot \
+                  read the bucket while that server is down.",
         next: Advice::hint("raise the replicas of the copy: nats stream edit KV_NAME --replicas 3"),
         test: Test::Running(replicas),
     },
     Check {
         code: "STRM-006",
         title: "Other teams read only the buckets that are meant for them",
-        meaning: "Any region can read every bucket in buckets.send, also with separate_teams = true, \
-                  unless a rule of the policy limits that.",
+        meaning: "Any region can read every bucket in buckets.send, even with separate_teams = \
+                  true, unless a policy rule restricts it.",
         next: Advice::hint(
             "add [[export]] rules with agents = [\"buckets\"]: see docs/tools/buckets.md",
         ),

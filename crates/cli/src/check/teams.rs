@@ -7,11 +7,11 @@ use crate::output::human;
 
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "POLI-027",
-    title: "Gateways of one region agree on separate_teams",
-    meaning: "Only some gateways of a region have separate_teams = true. Through the others, any \
-              region can still halt its traffic and read its requests. Where regions have their own \
-              CAs, the result also names the regions without this setting.",
-    next: Advice::hint("use the same separate_teams at every gateway of the region"),
+    title: "A region's gateways agree on separate_teams",
+    meaning: "Only some of a region's gateways have separate_teams = true. Through the others, \
+                  any region can still halt its traffic and read its requests. If regions have \
+                  their own CAs, the result also lists those without this setting.",
+    next: Advice::hint("use the same separate_teams on all of the region's gateways"),
     test: Test::Running(separate),
 }];
 

@@ -5,9 +5,9 @@ use super::{Advice, Check, Evidence, Outcome, Test, coverage};
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "IDENT-025",
     title: "Regions that a URI can add",
-    meaning: "Gateways are named by host, but a certificate with an antiphon:// URI can still add \
-              a region that no operator has named. Puppet's CA signs such a URI for any node that \
-              requests one. This is only a note, because other CAs issue URIs on purpose.",
+    meaning: "Gateways are listed by host name, but a certificate with an antiphon:// URI can \
+                  still add an unlisted region. Puppet's CA signs such a URI for any node that \
+                  requests one. This is only a note, because other CAs issue URIs on purpose.",
     next: Advice::hint(
         "set [identity] unnamed = \"refuse\"; with a list, [regions] unlisted = \"refuse\"",
     ),

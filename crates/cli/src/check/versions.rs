@@ -14,49 +14,48 @@ const NATS_MIN: (u64, u64) = (2, 9);
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "VERS-001",
-        title: "All gateways run one release",
-        meaning: "Gateways run different releases. A release works together with the one before \
-                  it, so that gateways can be upgraded one after the other. Finish the upgrade \
-                  soon.",
+        title: "All gateways run the same release",
+        meaning: "Gateways run different releases. Each release works with the previous one, so \
+                  that you can upgrade one gateway at a time. Finish the upgrade soon.",
         next: Advice::hint("antiphon version shows the releases; upgrade the other gateways"),
         test: Test::Running(one_release),
     },
     Check {
         code: "VERS-002",
         title: "No gateway is more than one release behind",
-        meaning: "Gateways are more than one release apart. A release links only with the one \
-                  before it, so upgrade to each release in turn.",
+        meaning: "Gateways are more than one release apart. Each release links only with the \
+                  previous one, so upgrade one release at a time.",
         next: Advice::hint("upgrade the oldest gateways first"),
         test: Test::Running(neighbours),
     },
     Check {
         code: "VERS-003",
-        title: "This command and the gateways have one release",
-        meaning: "The antiphon command has another release than the gateway that it asked. It may \
-                  not understand everything that the gateway reports.",
+        title: "This command matches the gateways' release",
+        meaning: "This antiphon command is from a different release than the gateway, and may not \
+                  understand everything that the gateway reports.",
         next: Advice::hint("run the antiphon command that the gateway was installed with"),
         test: Test::Running(ours),
     },
     Check {
         code: "VERS-004",
         title: "Brokers are nats-server 2.9 or later",
-        meaning: "A broker is older than the releases that gateways are tested with.",
+        meaning: "A broker is older than any release that Antiphon is tested with.",
         next: Advice::hint("upgrade nats-server, or Choria's broker"),
         test: Test::Running(old_brokers),
     },
     Check {
         code: "VERS-005",
-        title: "The servers of a region run one release",
-        meaning: "Servers of one region's broker run different releases: an upgrade is under way, \
-                  or was not finished.",
+        title: "A region's servers run the same release",
+        meaning: "The servers in a region's broker cluster run different releases, because an \
+                  upgrade is not finished.",
         next: Advice::hint("upgrade the remaining servers of that region"),
         test: Test::Running(mixed_brokers),
     },
     Check {
         code: "VERS-006",
-        title: "Messages that a third region carries are signed",
-        meaning: "A gateway accepts a region's unsigned messages through a third region. Only \
-                  archives of old releases can show this.",
+        title: "Messages in transit are signed",
+        meaning: "A gateway accepts unsigned messages that a transit region relays. Only archives \
+                  from old releases can show this.",
         next: Advice::hint("upgrade the gateways of that region"),
         test: Test::Running(|evidence| {
             let unsigned =

@@ -26,21 +26,21 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-014",
         title: "The broker accepts the gateway",
-        meaning: "No server in [broker] servers accepts the connection: it does not answer, its \
-                  certificate is not trusted, or it refuses the gateway's certificate or login.",
+        meaning: "The gateway cannot connect to any server in [broker] servers. They do not \
+                  respond, have untrusted certificates, or reject the gateway's certificate or \
+                  login.",
         next: Advice::hint(
-            "check [broker] servers, tls and the login; the broker's log has its reason",
+            "check [broker] servers, tls and the login; the broker's log shows the reason",
         ),
         test: Test::Preflight(lets_in),
     },
     Check {
         code: "PRE-015",
         title: "The broker lets the gateway subscribe to what it needs",
-        meaning: "The broker refuses a subscription that the gateway needs: its permissions deny \
-                  it, or it allows fewer subscriptions for each connection. (Tested with names \
-                  that nobody uses. A subject that other gateways of the region share in a queue \
-                  group is tested fully only while none of them runs, and is reported as uncertain \
-                  otherwise.)",
+        meaning: "The broker rejects a required subscription, because of its permissions or its \
+                  limit per connection. The check subscribes to unused names. While other gateways \
+                  of the region are running, it cannot fully test the subjects that they share, \
+                  and reports these as uncertain.",
         next: Advice::hint(
             "allow it in the broker's permissions: docs/reference/broker.md#what-the-broker-must-allow",
         ),
@@ -48,10 +48,10 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "PRE-016",
-        title: "The broker lets the gateway publish what it must",
+        title: "The broker lets the gateway publish what it needs",
         meaning: "The broker's permissions deny publishing on a subject that the gateway needs for \
-                  requests, for answers or for its beacon. (Tested with an agent, a node and a \
-                  reply subject that do not exist, and with a real beacon.)",
+                  requests, replies or its beacon. The check sends a real beacon, but uses a \
+                  nonexistent agent, node and reply subject.",
         next: Advice::hint(
             "allow it in the broker's permissions: docs/reference/broker.md#what-the-broker-must-allow",
         ),
@@ -60,35 +60,35 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-017",
         title: "The broker supports NATS headers",
-        meaning: "The gateway marks what it publishes with a NATS header, so that no gateway \
-                  forwards it again. A server without headers (before 2.2, or switched off) cannot \
-                  be used.",
+        meaning: "The gateway marks its messages with a NATS header, so that no gateway forwards \
+                  them again. It cannot use a server that is older than 2.2, or has headers turned \
+                  off.",
         next: Advice::hint("upgrade nats-server, or remove no_header_support"),
         test: Test::Preflight(headers),
     },
     Check {
         code: "PRE-018",
         title: "The broker accepts payloads of 1 MB",
-        meaning: "max_payload of the broker is below nats-server's default, and larger messages of \
-                  other regions are dropped as payload-too-large; or it is above the largest \
-                  frame, and larger messages are dropped as frame-too-large.",
-        next: Advice::hint("set max_payload: 1MB in nats-server's configuration of every region"),
+        meaning: "The broker's max_payload is below nats-server's default, so larger messages from \
+                  other regions are dropped as payload-too-large. Or it exceeds the largest frame, \
+                  so larger messages are dropped as frame-too-large.",
+        next: Advice::hint("set max_payload: 1MB for nats-server in every region"),
         test: Test::Preflight(max_payload),
     },
     Check {
         code: "PRE-019",
         title: "Only this region uses the broker",
-        meaning: "This broker receives the beacon of another region's gateway: one of the two has \
-                  a wrong region name or wrong [broker] servers, or the brokers are joined. The \
-                  fabric would forward nothing between the two regions.",
+        meaning: "This broker receives beacons from another region's gateway, so nothing would be \
+                  forwarded between the two regions. One gateway has the wrong region or [broker] \
+                  servers, or the brokers are joined.",
         next: Advice::hint("correct region or [broker] servers"),
         test: Test::Preflight(other_regions),
     },
     Check {
         code: "PRE-020",
-        title: "The monitoring ports of the broker answer",
-        meaning: "An address in [broker] monitors does not answer, or a server has none. Without \
-                  them, gateways do not know which nodes a region has.",
+        title: "The broker's monitoring endpoints respond",
+        meaning: "An address in [broker] monitors does not respond, or a server is missing from \
+                  it. Gateways need these endpoints to list a region's nodes.",
         next: Advice::hint(
             "open the port with plugin.choria.stats_port and stats_address in Choria's broker, or \
              with http in nats-server; name that port in [broker] monitors",
@@ -97,19 +97,19 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "PRE-021",
-        title: "max_pending of the broker is 64 MB or more",
-        meaning: "max_pending is below 64 MB. A gateway reads the answers of a whole \
-                  region. When more data waits, the server disconnects the gateway as a slow \
-                  consumer, and the data is lost.",
+        title: "The broker's max_pending is 64 MB or more",
+        meaning: "max_pending is below 64 MB. A gateway receives a whole region's replies. If its \
+                  backlog exceeds this limit, the server disconnects it as a slow consumer, and \
+                  the data is lost.",
         next: Advice::hint(RAISE_MAX_PENDING),
         test: Test::Preflight(max_pending),
     },
     Check {
         code: "PRE-022",
         title: "The broker quickly notices gateways that hang",
-        meaning: "ping_interval is above 30 s. A gateway that hangs keeps receiving its share of \
-                  the queue group for three to four intervals. Choria's broker has no such setting, \
-                  and does not count.",
+        meaning: "ping_interval is above 30 s. A gateway that hangs keeps getting its share of \
+                  requests for three to four intervals. Choria's broker has no such setting, and \
+                  is exempt.",
         next: Advice::hint("set ping_interval: \"5s\" in nats-server's configuration"),
         test: Test::Preflight(ping_interval),
     },

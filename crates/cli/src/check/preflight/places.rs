@@ -15,8 +15,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-007",
         title: "The port for links is free",
-        meaning: "The gateway cannot listen at [link] listen: another process uses the port, or \
-                  this host does not have the address.",
+        meaning: "The gateway cannot listen on [link] listen, because another process uses the \
+                  port, or this host does not have that address.",
         next: Advice::hint(
             "ss -ltnp shows which process listens; stop it, or change [link] listen",
         ),
@@ -25,8 +25,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-008",
         title: "The port for metrics and health is free",
-        meaning: "The gateway cannot listen at [http] listen: another process uses the port, or \
-                  this host does not have the address.",
+        meaning: "The gateway cannot listen on [http] listen, because another process uses the \
+                  port, or this host does not have that address.",
         next: Advice::hint(
             "ss -ltnp shows which process listens; stop it, or change [http] listen",
         ),
@@ -35,8 +35,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-009",
         title: "The admin socket can be created",
-        meaning: "The gateway cannot create the socket of [admin] listen: its directory is missing \
-                  or not writable, another gateway uses it, or another file has that name.",
+        meaning: "The gateway cannot create the socket in [admin] listen. Its directory is missing \
+                  or not writable, or another gateway or file already uses that name.",
         next: Advice::hint(
             "stop the gateway that uses it; create its directory, owned by the user that runs the \
              gateway; or change [admin] listen",
@@ -46,25 +46,24 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-010",
         title: "There are seeds",
-        meaning: "[link] seeds is empty: the gateway dials no other gateway, and waits until \
-                  others dial it.",
-        next: Advice::hint("name a gateway of another region: [link] seeds = [\"host:port\"]"),
+        meaning: "[link] seeds is empty, so the gateway has to wait for other gateways to connect \
+                  to it.",
+        next: Advice::hint("add a gateway of another region: [link] seeds = [\"host:port\"]"),
         test: Test::Preflight(some_seeds),
     },
     Check {
         code: "PRE-011",
-        title: "Host names of seeds can be resolved",
-        meaning: "The host name of a seed has no address.",
+        title: "Seed host names can be resolved",
+        meaning: "A seed's host name cannot be resolved.",
         next: Advice::hint("correct [link] seeds; getent hosts NAME looks up a name"),
         test: Test::Preflight(resolved),
     },
     Check {
         code: "PRE-012",
-        title: "A gateway of the fabric answers at each seed",
-        meaning: "A seed does not answer, is not a gateway of this fabric, or one of the two does \
-                  not accept the other's certificate. One seed that answers is enough. For the \
-                  first gateway of a fabric no seed answers, which is normal: it starts, and the \
-                  others find it.",
+        title: "Each seed is a gateway of this fabric",
+        meaning: "A seed does not respond or is not a gateway of this fabric, or one side rejects \
+                  the other's certificate. One working seed is enough. It is normal that none \
+                  responds for a fabric's first gateway: it starts anyway, and the others find it.",
         next: Advice::hint(
             "start the gateway at that address; compare [link] tls.ca, [identity] cas and names of \
              both",
@@ -74,10 +73,9 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-013",
         title: "The advertised address can be reached",
-        meaning: "Other gateways dial this one at [link] advertise; with [link] reach = \
-                  \"siblings\", only those of its region. Its name cannot be resolved here, it is \
-                  a loopback address, which only this host can reach, or it is an IPv6 address, \
-                  while [link] listen accepts IPv4 only.",
+        meaning: "Other gateways connect to this one at [link] advertise (only its siblings, with \
+                  [link] reach = \"siblings\"). That address cannot be resolved here, is a \
+                  loopback address, or is IPv6 while [link] listen accepts only IPv4.",
         next: Advice::hint("set [link] advertise to a name or an address that other regions reach"),
         test: Test::Preflight(advertised),
     },
