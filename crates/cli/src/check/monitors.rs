@@ -415,7 +415,7 @@ fn identities(evidence: &Evidence) -> Outcome {
             homes.entry(identity).or_default().extend(regions);
         }
     }
-    if listed.is_empty() && homes.is_empty() {
+    if listed.is_empty() && homes.is_empty() && evidence.listed.regions.is_empty() {
         return Outcome::unknown("no broker listed its nodes");
     }
     for server in &listed {
@@ -435,17 +435,42 @@ fn identities(evidence: &Evidence) -> Outcome {
     let more = twice.len().saturating_sub(NAMED_MAX);
     let more = (more > 0)
         .then(|| Finding::problem(format!("{more} more identities are connected in two regions")));
-    // A gateway with a complete list compares it with the hints of the other regions.
-    let unlisted = evidence.region_names().into_iter().filter(|region| {
+    let gap = unlisted_regions(evidence).or_else(|| doubtful_identities(evidence, &homes));
+    let nodes = evidence.nodes().map(|(.., identity)| identity).chain(homes.keys().copied());
+    let nodes = human::count(nodes.collect::<BTreeSet<_>>().len() as u64, "node");
+    Outcome::of(findings.chain(more), nodes).lacking(gap).independent()
+}
+
+/// Describes the regions whose nodes nothing has compared with those of the others.
+fn unlisted_regions(evidence: &Evidence) -> Option<String> {
+    let regions = evidence.region_names();
+    if regions.len() < 2 {
+        return None;
+    }
+    let unlisted = regions.into_iter().filter(|region| {
         let mut reports = evidence.reports().filter(|report| report.core.region == **region);
+        let mut lists = evidence.listed.regions.iter().filter(|list| list.region == **region);
         !coverage::is_listed(evidence, region.as_str())
+            && !lists.any(|list| list.problem.is_empty())
+            // A gateway that reads all servers compares its nodes with the hints of other regions.
             && !reports.any(|report| report.core.interest.complete)
     });
-    let unlisted =
-        coverage::regions(unlisted).map(|names| format!("the nodes of {names} are not all known"));
-    Outcome::of(findings.chain(more), human::count(homes.len() as u64, "node"))
-        .lacking(unlisted)
-        .independent()
+    coverage::regions(unlisted).map(|names| format!("the nodes of {names} are not all known"))
+}
+
+/// Describes the identities that only the lists of gateways show in two regions. That proves nothing,
+/// because a node may have moved since a list was made.
+fn doubtful_identities(
+    evidence: &Evidence,
+    proven: &BTreeMap<&str, BTreeSet<&str>>,
+) -> Option<String> {
+    let mut homes = BTreeMap::new();
+    let twice = evidence.nodes().filter(|(region, _, identity)| {
+        *homes.entry(*identity).or_insert(*region) != *region
+            && proven.get(identity).is_none_or(|regions| regions.len() < 2)
+    });
+    let names = coverage::names(twice.map(|(.., identity)| identity).collect::<BTreeSet<_>>())?;
+    Some(format!("the gateways list {names} in two regions; run choria inventory in both"))
 }
 
 /// Returns true if a gateway reads its region's monitoring ports, and has had the time for that.

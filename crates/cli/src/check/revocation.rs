@@ -56,18 +56,17 @@ fn applied(evidence: &Evidence) -> Outcome {
     });
     let is_unreported =
         |report: &Report| callers(report).any(|(_, callers)| callers.revocation_lists.is_none());
-    let unverified = evidence.reports().all(|report| callers(report).next().is_none());
-    let unverified = unverified.then(|| {
-        "revocation lists apply to links only: no gateway verifies the certificates of callers"
-            .to_owned()
-    });
-    Outcome::of(findings, evidence.gateways_asked()).lacking(unverified).lacking(
-        coverage::gateways(
-            evidence,
-            is_unreported,
-            "the revocation lists for callers are not known",
-        ),
-    )
+    let outcome = Outcome::of(findings, evidence.gateways_asked());
+    if outcome.findings.is_empty() && evidence.reports().all(|it| callers(it).next().is_none()) {
+        return Outcome::inapplicable(
+            "CRLs apply only to links, because no gateway verifies the certificates of callers",
+        );
+    }
+    outcome.lacking(coverage::gateways(
+        evidence,
+        is_unreported,
+        "the revocation lists for callers are not known",
+    ))
 }
 
 /// Returns the settings with which a gateway verifies the certificates of callers.

@@ -135,7 +135,7 @@ fn every_document_is_as_recorded_and_names_its_schema() {
 
 /// Returns the nodes of region `eu`, of which one is silent and one has left. Those of `us` are
 /// unknown.
-fn nodes() -> FabricNodes {
+pub(crate) fn nodes() -> FabricNodes {
     let read = report().at - Duration::from_secs(40);
     let node = |name: &str, state, hours: u64| NodeView {
         name: name.to_owned(),

@@ -80,6 +80,26 @@ fn no_fault_of_a_silent_gateway_is_called_good() {
 }
 
 #[test]
+fn identities_in_a_cluster_on_loopback_come_from_the_gateways_lists() {
+    let mut evidence = good::evidence();
+    let (collective, abroad) = evidence.servers[0].nodes.iter().flatten().next().unwrap().clone();
+    evidence.servers.iter_mut().filter(|it| it.region == "us").for_each(|it| it.nodes = None);
+    evidence.asked.iter_mut().for_each(|asked| asked.report.core.interest.complete = false);
+    assert_eq!(gap(&evidence, "BROK-020"), "the nodes of region us are not all known");
+
+    let mut list = crate::golden::nodes().regions.remove(0);
+    list.region = "us".parse().unwrap();
+    list.nodes.truncate(1);
+    list.nodes[0].name = "only.us.example.net".to_owned();
+    list.nodes[0].collectives = vec![collective];
+    evidence.listed.regions.push(list);
+    assert!(good_codes(&evidence).contains("BROK-020"));
+
+    evidence.listed.regions[0].nodes[0].name.clone_from(&abroad);
+    assert!(gap(&evidence, "BROK-020").contains(&abroad));
+}
+
+#[test]
 fn a_gateway_that_stopped_in_order_is_named_and_a_region_without_any_is_not_checked() {
     let mut evidence = good::evidence();
     let stop = |evidence: &mut Evidence, gateway: &str| {
