@@ -142,7 +142,7 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
         (
             &["req", "tasks run"],
             option(STOP_AT, "N").help(
-                "Do not start another batch while more than N nodes have failed or not replied, such as 0, 10 or 5%. Needs --batch or --job",
+                "Do not send the request to further nodes while more than N nodes have failed or not replied, such as 0, 10 or 5%. Needs --batch or --job",
             ),
         ),
         (

@@ -126,6 +126,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon find --dm puppetdb -C web", "look nodes up in PuppetDB"),
     ("antiphon req package status package=openssl --group", ""),
     ("antiphon req service restart service=nginx -C webserver --batch 10", ""),
+    ("antiphon req puppet runonce --wait --batch 20 --stop-at 2% --job deploy", ""),
     ("antiphon req puppet disable --job freeze-0107", "rerun until it exits with 0"),
     ("antiphon req puppet enable --job thaw-0107 --from-job freeze-0107", ""),
     ("antiphon req rpcutil get_fact fact=os.family", "on all nodes"),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use antiphon_output::{human, quoted};
 use antiphon_wire::Identity;
 
-use super::steps::{Detail, hold_of, steps, undos};
+use super::steps::{Detail, has_results_to_fetch, hold_of, steps, undos};
 use super::{Ending, JobRun, JobUse, Offer};
 use crate::job::{Job, Scope, State, date};
 use crate::missed::UNKNOWN_REGION;
@@ -213,7 +213,9 @@ fn reminders(job: &Job) -> impl Iterator<Item = String> {
 fn wait_or_widen(job: &Job) -> Option<&'static str> {
     let progress = job.progress();
     let waits_for_new_nodes = progress.count(State::is_waiting) > progress.retried().count();
-    if job.excess_failures().is_some() && progress.counts().running == 0 {
+    if has_results_to_fetch(progress) {
+        Some("Rerun this command to fetch the missing results. It does not start those runs again.")
+    } else if job.excess_failures().is_some() && progress.counts().running == 0 {
         None
     } else if job.is_at_limit() && (waits_for_new_nodes || !progress.scope.is_empty()) {
         Some("The job has reached its --limit. To continue, raise the limit or remove it.")

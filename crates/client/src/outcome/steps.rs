@@ -145,16 +145,17 @@ fn for_other_asked_nodes(name: &str, progress: &Progress) -> Vec<String> {
         lines.push(format!("To run all steps again on a node that has passed: {retry} NODE"));
         lines.push(format!("To leave the nodes that have passed as they are: {dismiss} --passed"));
     }
+    let has_task = progress.counts().running > progress.followable(State::Running);
     if has(progress, State::Silent) {
-        // That option also takes the running nodes.
-        let nodes = if has(progress, State::Running) { "silent and the running" } else { "silent" };
+        // That option also takes the nodes with a running task.
+        let nodes = if has_task { "silent and the running" } else { "silent" };
         lines.push(format!(
             "To let the next run try the {nodes} nodes again, although they may have run the action: {retry} --silent"
         ));
         let nodes = if has(progress, State::Running) { "the silent nodes" } else { "them" };
         lines.push(format!("To continue without {nodes}: {dismiss} --silent"));
     }
-    if has(progress, State::Running) {
+    if has_task {
         lines
             .push(format!("To continue without the results of running tasks: {dismiss} --running"));
     }
@@ -191,6 +192,11 @@ fn for_regions(name: &str, progress: &Progress, detail: Detail) -> Vec<String> {
     gone.into_iter().chain(others).take(REGIONS_MAX).map(step).collect()
 }
 
+/// Returns true if the job has started Puppet runs whose results a later run can fetch.
+pub(super) fn has_results_to_fetch(progress: &Progress) -> bool {
+    progress.followable(State::Running) + progress.followable(State::Silent) > 0
+}
+
 /// Returns true if a later run may get further without a person's help.
 fn can_wait(progress: &Progress) -> bool {
     let may_return = match &progress.scope {
@@ -198,5 +204,8 @@ fn can_wait(progress: &Progress) -> bool {
         Scope::Regions(open) => open.values().any(|gap| *gap != Gap::Unexpected),
     };
     let has_task = progress.in_state(State::Running).any(|node| progress.tasks.of(node).is_some());
-    may_return || has_task || progress.count(State::is_waiting) > 0
+    may_return
+        || has_task
+        || has_results_to_fetch(progress)
+        || progress.count(State::is_waiting) > 0
 }
