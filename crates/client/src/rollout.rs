@@ -18,7 +18,7 @@ mod window;
 mod work;
 
 pub(crate) use driver::{Driver, End, Requests, Step};
-pub(crate) use result::{NOTE, RESULT, ResultKind, WorkResult};
+pub(crate) use result::{NOTE, RESULT, ResultKind, WorkResult, missing_logs_warning};
 pub(crate) use window::{Change, EarlierStart, Settings, StopAt, Tally, Window};
 pub(crate) use work::{FollowedWork, RunLimits, avoid_splay};
 

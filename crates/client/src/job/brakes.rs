@@ -24,7 +24,10 @@ pub(super) struct Brakes {
 impl Job {
     pub(crate) fn set_stop_at(&mut self, stop_at: Option<Count>) {
         self.brakes.stop_at = stop_at;
-        self.brakes.ignored_failures = if self.has_name() { 0 } else { self.failures() };
+        // A node whose result the command fetches counts as its own. Otherwise its success would make room
+        // for a new failure.
+        let earlier = self.failures() - self.progress.followable(State::Silent);
+        self.brakes.ignored_failures = if self.has_name() { 0 } else { earlier };
         self.update_allowed_failures();
     }
 

@@ -25,6 +25,8 @@ struct Node {
     /// True if it was retried although an earlier request may have changed it. A later failure does not
     /// disprove that: a second `puppet disable` fails because the first one has worked.
     has_earlier_change: bool,
+    /// True if it has failed only because Puppet is disabled.
+    is_disabled: bool,
 }
 
 /// The fate of the latest request to a node.
@@ -36,14 +38,6 @@ pub(super) enum Past {
     /// The node has passed some steps of a playbook, which were not undone.
     Partial,
     Answered,
-}
-
-impl Node {
-    /// Returns true if the node has failed only because Puppet is disabled. No other failed node counts as
-    /// never asked.
-    fn is_disabled(&self) -> bool {
-        (self.state, self.past) == (State::Failed, Past::NeverAsked)
-    }
 }
 
 impl Nodes {
@@ -63,15 +57,24 @@ impl Nodes {
         };
         let has_earlier_change =
             state != State::Done && before.is_some_and(|node| node.has_earlier_change);
-        self.nodes.insert(name.clone(), Node { state, past, has_earlier_change });
+        self.nodes
+            .insert(name.clone(), Node { state, past, has_earlier_change, is_disabled: false });
         *self.counts.entry(state).or_default() += 1;
     }
 
-    /// Lets a node count as failed, but not as asked, so that it takes no place within `--limit`. That
-    /// still holds after it is retried or dismissed.
+    /// Lets a node count as failed. The request has had no effect, so the node counts as never asked, and
+    /// takes no place within `--limit`, unless it had been retried after an earlier request.
     pub(super) fn set_disabled(&mut self, name: &Identity) {
+        let was_retried = |node: &Node| node.past == Past::Answered || node.has_earlier_change;
+        let past = if self.nodes.get(name).is_some_and(was_retried) {
+            Past::Answered
+        } else {
+            Past::NeverAsked
+        };
         self.set(name, State::Failed);
-        self.nodes.entry(name.clone()).and_modify(|node| node.past = Past::NeverAsked);
+        self.nodes
+            .entry(name.clone())
+            .and_modify(|node| *node = Node { past, is_disabled: true, ..*node });
         self.disabled += 1;
     }
 
@@ -141,9 +144,14 @@ impl Nodes {
             Some((name.clone(), earlier))
         });
         let mut records = Record::for_all(earlier_states);
-        records.extend(Record::for_all(self.iter().map(|(name, state)| (name.clone(), state))));
+        // A record of failure would make a disabled node count as asked.
+        let states = self
+            .nodes
+            .iter()
+            .filter(|(_, node)| !node.is_disabled || node.past != Past::NeverAsked);
+        records.extend(Record::for_all(states.map(|(name, node)| (name.clone(), node.state))));
         if self.disabled > 0 {
-            let disabled = self.nodes.iter().filter(|(_, node)| node.is_disabled());
+            let disabled = self.nodes.iter().filter(|(_, node)| node.is_disabled);
             records.push(Record::Disabled(Names(disabled.map(|(name, _)| name.clone()).collect())));
         }
         records
@@ -152,7 +160,7 @@ impl Nodes {
     fn remove(&mut self, name: &Identity) -> Option<Node> {
         let node = self.nodes.remove(name)?;
         self.counts.entry(node.state).and_modify(|count| *count -= 1);
-        self.disabled -= usize::from(node.is_disabled());
+        self.disabled -= usize::from(node.is_disabled);
         self.counts.retain(|_, count| *count > 0);
         Some(node)
     }

@@ -29,13 +29,16 @@ pub(crate) struct Start {
     pub(crate) acceptance: Option<Acceptance>,
 }
 
-/// The reply of a node that is about to run Puppet.
+/// The facts by which the Puppet run that a node has accepted is recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Acceptance {
     /// The time of the reply on the node's clock, in seconds since 1970.
     pub(crate) initiated_at: u64,
     /// The longest time for which Puppet may sleep before the run.
     pub(crate) splay_seconds: u64,
+    /// True once a poll has shown Puppet applying a catalog. A run that then leaves no summary has failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_appeared: bool,
 }
 
 /// Returns one record for each start that these nodes have.
@@ -48,10 +51,15 @@ pub(super) fn records(starts: &BTreeMap<Identity, Start>) -> impl Iterator<Item 
 }
 
 impl Progress {
-    /// Returns the number of nodes in a state whose results a later command can fetch.
+    /// Returns true if a later command can fetch the result of a node's Puppet run.
+    pub(crate) fn is_followable(&self, node: &Identity) -> bool {
+        self.starts.get(node).is_some_and(|start| start.acceptance.is_some())
+    }
+
+    /// Returns the number of such nodes in a state.
     pub(crate) fn followable(&self, state: State) -> usize {
-        let accepted = self.starts.iter().filter(|(_, start)| start.acceptance.is_some());
-        accepted.filter(|(node, _)| self.state(node) == Some(state)).count()
+        let followable = self.starts.keys().filter(|node| self.is_followable(node));
+        followable.filter(|node| self.state(node) == Some(state)).count()
     }
 }
 
@@ -65,10 +73,10 @@ impl Job {
             .collect()
     }
 
-    /// Adds a node to those that the command is about to ask.
-    pub(crate) fn add_substitute(&mut self, node: &Identity) -> Result<(), JobError> {
-        self.current.insert(node.clone());
-        self.add(std::slice::from_ref(node))
+    /// Adds nodes to those that the command is about to ask, in place of disabled ones.
+    pub(crate) fn add_substitutes(&mut self, nodes: &[Identity]) -> Result<(), JobError> {
+        self.current.extend(nodes.iter().cloned());
+        self.add(nodes)
     }
 
     /// Notes that the request with this id starts the work. All others are polls, which change nothing.

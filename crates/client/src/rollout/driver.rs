@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use antiphon_broker::SubscriptionId;
+use antiphon_reach::RequestKind;
 use antiphon_wire::{Agent, Collective, Filter, Identity};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until};
 
+use super::result::ResultKind;
 use super::watch::Poll;
 use super::window::{Change, EarlierStart, Window};
 use super::work::FollowedWork;
@@ -34,8 +36,9 @@ const NAMESAKE: &str = "several regions have a node with this name; choose one w
 pub(crate) struct Requests<'a> {
     pub(crate) agent: &'a str,
     pub(crate) action: &'a str,
-    /// The collective of all nodes that `collectives` lacks.
+    /// The default collective.
     pub(crate) collective: &'a Collective,
+    /// The nodes that are in another collective.
     pub(crate) collectives: &'a BTreeMap<Identity, Collective>,
 }
 
@@ -49,13 +52,16 @@ pub(crate) struct Driver<'a> {
     clock: (Duration, Instant),
     /// The requests that wait for replies. Limit: one start for each node, and the polls of one timeout.
     open: BTreeMap<SubscriptionId, OpenRequest>,
-    has_started: bool,
+    /// True during the first step, for whose nodes the discovery has just shown the routes.
+    is_first_step: bool,
+    /// The latest poll that some nodes have not replied to.
+    lost_poll: Option<OpenRequest>,
     /// The end of the wait for acceptances, once the user has interrupted the command.
     interrupted_until: Option<Duration>,
     warnings: Vec<String>,
     /// The first error. It ends the starts, but the nodes at work are still followed.
     error: Option<ExchangeError>,
-    /// True after a second error, which shows that they cannot be followed either.
+    /// True after a second error, which ends the rollout at once.
     is_broken: bool,
 }
 
@@ -66,6 +72,7 @@ struct OpenRequest {
     sent_at: Duration,
     /// The nodes that have not replied.
     awaited: BTreeSet<Identity>,
+    replied: BTreeSet<Identity>,
     sent: Option<Sent>,
 }
 
@@ -76,12 +83,19 @@ pub(crate) struct Step {
 }
 
 /// The end of a rollout.
-pub(crate) struct End {
+pub(crate) struct End<'a> {
     pub(crate) window: Window,
-    /// The nodes that have not replied to the client's last request, which was their start.
-    pub(crate) unanswered: BTreeSet<Identity>,
+    /// The latest request that has left nodes without a result. The gateways may know why.
+    pub(crate) unanswered: Option<Unanswered<'a>>,
     /// The error that has ended it early.
     pub(crate) error: Option<ExchangeError>,
+}
+
+/// A request that some nodes have not replied to.
+pub(crate) struct Unanswered<'a> {
+    pub(crate) action: &'a str,
+    pub(crate) sent: Sent,
+    pub(crate) nodes: BTreeSet<Identity>,
 }
 
 impl<'a> Driver<'a> {
@@ -98,7 +112,8 @@ impl<'a> Driver<'a> {
             routes: None,
             clock: (now, Instant::now()),
             open: BTreeMap::new(),
-            has_started: false,
+            is_first_step: true,
+            lost_poll: None,
             interrupted_until: None,
             warnings: Vec::new(),
             error: None,
@@ -123,6 +138,11 @@ impl<'a> Driver<'a> {
         !is_puppet || self.window.tally().unacknowledged == 0 || self.now() >= until
     }
 
+    /// Returns true if an error has ended the rollout early.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.error.is_some()
+    }
+
     /// Sends the requests that are due, and collects replies for a moment. The caller must store the changes
     /// before the next step, which may start further nodes because of them.
     pub(crate) async fn step(&mut self, client: &mut Client) -> Step {
@@ -131,21 +151,34 @@ impl<'a> Driver<'a> {
             self.is_broken = self.error.is_some();
             self.error.get_or_insert(error);
         }
+        self.is_first_step = false;
         Step { changes: self.window.take_changes(), warnings: std::mem::take(&mut self.warnings) }
     }
 
-    /// Ends all subscriptions. If a node has not replied to its start, that request becomes the client's
-    /// last one, so that the gateways can be asked what has become of it.
-    pub(crate) async fn close(self, client: &mut Client) -> End {
-        let mut unanswered = BTreeSet::new();
-        for (subscription, request) in self.open {
+    /// Ends all subscriptions.
+    pub(crate) async fn close(self, client: &mut Client) -> End<'a> {
+        for subscription in self.open.keys() {
             // The connection may have closed already.
-            client.connection.unsubscribe(subscription).await.ok();
-            if request.poll.is_none() {
-                client.last_sent = request.sent;
-                unanswered = request.awaited;
-            }
+            client.connection.unsubscribe(*subscription).await.ok();
         }
+        let unknown =
+            self.window.results().filter(|(_, result)| result.kind == ResultKind::Unknown);
+        let unknown: BTreeSet<_> = unknown.map(|(node, _)| node).collect();
+        let starts = self.open.into_values().rev().filter(|request| request.poll.is_none());
+        let unanswered = starts.chain(self.lost_poll).find_map(|request| {
+            let OpenRequest { poll, awaited: mut nodes, sent, .. } = request;
+            nodes.retain(|node| unknown.contains(node));
+            let mut sent = sent.filter(|_| !nodes.is_empty())?;
+            // A poll changes nothing, so no warning must claim that it may still run.
+            if poll.is_some() {
+                sent.kind = RequestKind::Discovery;
+            }
+            Some(Unanswered {
+                action: poll.map_or(self.requests.action, |poll| poll.action()),
+                sent,
+                nodes,
+            })
+        });
         End { window: self.window, unanswered, error: self.error }
     }
 
@@ -169,19 +202,17 @@ impl<'a> Driver<'a> {
         for node in nodes.extract_if(.., |node| has_namesake(node, client)) {
             self.window.skip(&node, NAMESAKE, self.now());
         }
-        // The discovery has just shown the routes for the first nodes.
-        if self.has_started && !nodes.is_empty() {
+        if !self.is_first_step && !nodes.is_empty() {
             nodes = self.routable(nodes, client).await?;
         }
         let startable = BTreeSet::from_iter(self.window.startable());
         nodes.retain(|node| startable.contains(node));
         for (collective, nodes) in self.by_collective(nodes) {
-            self.has_started = true;
-            let now = self.now();
-            let sent = self.send(None, collective, &nodes, now, client).await;
+            let sent = self.send(None, collective, &nodes, self.now(), client).await;
             // After an error, the request may have been published to some of the nodes.
             if client.last_sent.is_some() {
-                self.window.on_sent(&nodes, now);
+                // The timeout begins only now, because signing for many nodes can take a while.
+                self.window.on_sent(&nodes, self.now());
             }
             sent?;
         }
@@ -250,7 +281,8 @@ impl<'a> Driver<'a> {
         if poll.is_none() {
             client.job.expect_start(&id);
         }
-        // Only one subscription at a time can use several connections, and the first start is the largest.
+        // The replies of many nodes are spread over several connections to the broker. The connection can
+        // do that for only one subscription at a time, so a request gets it only if no other is open.
         let at_once = if self.open.is_empty() { nodes.len() } else { 0 };
         let main = client.config.main_collective.clone();
         let mut exchange = client.open_for(id, &main, at_once).await?;
@@ -258,7 +290,13 @@ impl<'a> Driver<'a> {
         if let Some(subscription) = exchange.into_subscription() {
             let was_sent = client.last_sent.is_some();
             let awaited = nodes.iter().filter(|_| was_sent).cloned().collect();
-            let request = OpenRequest { poll, sent_at, awaited, sent: client.last_sent.clone() };
+            let request = OpenRequest {
+                poll,
+                sent_at,
+                awaited,
+                replied: BTreeSet::new(),
+                sent: client.last_sent.clone(),
+            };
             self.open.insert(subscription, request);
         }
         sent.map(drop)
@@ -317,8 +355,14 @@ impl<'a> Driver<'a> {
         };
         let now = self.now();
         let Some(request) = self.open.get_mut(&subscription) else { return };
-        // Names in replies are not verified, so only the first reply of a node that was asked counts.
+        if let Some(node) =
+            request.replied.get(reply.sender.as_str()).filter(|_| request.poll.is_none())
+        {
+            return self.window.on_repeated_reply(node, &reply, request.sent_at);
+        }
+        // Names in replies are not verified, so only the nodes that were asked count.
         let Some(node) = request.awaited.take(reply.sender.as_str()) else { return };
+        request.replied.insert(node.clone());
         match request.poll {
             None => self.window.on_start_reply(&node, &reply, now),
             Some(_) if has_namesake(&node, client) => {
@@ -337,7 +381,10 @@ impl<'a> Driver<'a> {
             request.awaited.is_empty() || (request.poll.is_some() && request.sent_at < expired)
         };
         let ended: Vec<_> = self.open.extract_if(.., |_, request| has_ended(request)).collect();
-        for (subscription, _) in ended {
+        for (subscription, request) in ended {
+            if !request.awaited.is_empty() {
+                self.lost_poll = Some(request);
+            }
             client.connection.unsubscribe(subscription).await?;
         }
         Ok(())

@@ -1,11 +1,14 @@
 //! The result of the work on one node, and how it counts.
 
+use std::borrow::Cow;
 use std::time::SystemTime;
 
+use antiphon_wire::Identity;
 use serde_json::{Map, Value};
 
 use crate::puppet_run::without_node;
 use crate::results::{RpcReply, Status};
+use crate::text::some_nodes;
 
 /// The output with the kind of result.
 pub(crate) const RESULT: &str = "result";
@@ -121,25 +124,49 @@ impl WorkResult {
         self.outputs.get("unconfirmed").is_some_and(|is_unconfirmed| *is_unconfirmed == true)
     }
 
-    /// Returns the result as a reply, which has status 0 only if the node is done.
-    pub(crate) fn to_reply(&self, node: &str, action: &str, time: SystemTime) -> RpcReply {
+    /// Returns all outputs, including the kind and the message.
+    pub(crate) fn data(&self) -> Map<String, Value> {
         let mut data = self.outputs.clone();
         data.insert(RESULT.to_owned(), self.kind.word().into());
         data.insert(MESSAGE.to_owned(), self.message.as_str().into());
-        let (status, message) = if self.kind.is_done() {
-            (Status::OK, "OK")
+        data
+    }
+
+    /// Returns the status code, which is 0 only if the node is done.
+    pub(crate) fn status(&self) -> Status {
+        if self.kind.is_done() {
+            Status::OK
         } else if self.kind.is_open() {
-            (Status::UNKNOWN, self.message.as_str())
+            Status::UNKNOWN
         } else {
-            (ABORTED, self.message.as_str())
-        };
+            ABORTED
+        }
+    }
+
+    /// Returns the result in the form of a node's reply.
+    pub(crate) fn to_reply(&self, node: &str, action: &str, time: SystemTime) -> RpcReply {
         RpcReply {
             sender: node.to_owned(),
             action: action.to_owned(),
-            status,
-            message: message.to_owned(),
-            data,
+            status: self.status(),
+            message: if self.kind.is_done() { "OK".to_owned() } else { self.message.clone() },
+            data: self.data(),
             time,
         }
     }
+}
+
+/// Returns one warning for all nodes that count as done by their counters alone, if there are any.
+pub(crate) fn missing_logs_warning<'a>(
+    results: impl Iterator<Item = (&'a Identity, Cow<'a, WorkResult>)>,
+) -> Option<String> {
+    const NAMED: usize = 3;
+    let unconfirmed =
+        results.filter(|(_, result)| result.kind.is_done() && result.is_unconfirmed());
+    let nodes = some_nodes(unconfirmed.map(|(node, _)| node.as_str()), NAMED);
+    (!nodes.is_empty()).then(|| {
+        format!(
+            "success is unconfirmed on {nodes}: the agent returned no log, so Puppet may have applied a cached catalog after a compile error. With --strict, such runs do not count as done"
+        )
+    })
 }

@@ -71,7 +71,7 @@ fn run(
 }
 
 fn only_result(window: &Window) -> WorkResult {
-    window.results().next().unwrap().1
+    window.results().next().unwrap().1.into_owned()
 }
 
 /// Returns the replies of a node whose clean run began at second 1,000 of its clock, and took ten seconds.
@@ -90,7 +90,7 @@ fn agent_that_cannot_return_the_log_is_judged_by_its_counters() {
     for is_silent in [false, true] {
         for (is_strict, expected) in [(false, ResultKind::Unchanged), (true, ResultKind::Unknown)] {
             let settings = Settings { is_strict, ..settings(None) };
-            let mut window = Window::new(settings, vec![name("a")], Vec::new());
+            let mut window = Window::new(settings, vec![name("a")]);
 
             run(&mut window, Duration::ZERO, |node, poll, _| match poll {
                 Some(Poll::SummaryWithLog) if is_silent => None,
@@ -106,7 +106,7 @@ fn agent_that_cannot_return_the_log_is_judged_by_its_counters() {
 
 #[test]
 fn outage_during_the_request_for_the_log_does_not_cost_the_log() {
-    let mut window = Window::new(settings(Some(1)), vec![name("a"), name("b")], Vec::new());
+    let mut window = Window::new(settings(Some(1)), vec![name("a"), name("b")]);
     let mut outage = None;
 
     run(&mut window, Duration::ZERO, |node, poll, now| {
@@ -123,7 +123,7 @@ fn outage_during_the_request_for_the_log_does_not_cost_the_log() {
 #[test]
 fn refused_polls_give_an_unknown_result_with_the_reason() {
     for refused in ["status", "last_run_summary"] {
-        let mut window = Window::new(settings(None), vec![name("a")], Vec::new());
+        let mut window = Window::new(settings(None), vec![name("a")]);
 
         run(&mut window, Duration::ZERO, |node, poll, _| {
             let is_refused = poll.is_some_and(|poll| poll.action() == refused);
@@ -142,7 +142,7 @@ fn refused_polls_give_an_unknown_result_with_the_reason() {
 
 #[test]
 fn node_that_stays_busy_holds_no_slot_and_is_not_run() {
-    let mut window = Window::new(settings(Some(1)), vec![name("a"), name("b")], Vec::new());
+    let mut window = Window::new(settings(Some(1)), vec![name("a"), name("b")]);
     let mut second_start = None;
 
     let end = run(&mut window, Duration::ZERO, |node, poll, now| {
@@ -160,7 +160,7 @@ fn node_that_stays_busy_holds_no_slot_and_is_not_run() {
 
 #[test]
 fn unanswered_node_of_an_earlier_command_keeps_its_slot_until_its_limit() {
-    let mut window = Window::new(settings(Some(1)), vec![name("b")], Vec::new());
+    let mut window = Window::new(settings(Some(1)), vec![name("b")]);
     let start = Start { sent_ms: 0, acceptance: None };
     window.resume(EarlierStart { node: name("a"), start, is_silent: true }, 1000 * SECOND);
     assert!(window.is_stalled());
@@ -178,8 +178,8 @@ fn unanswered_node_of_an_earlier_command_keeps_its_slot_until_its_limit() {
 #[test]
 fn result_that_is_fetched_long_after_the_limit_counts_and_names_a_later_run() {
     for (initiated_at, expected) in [(995, ""), (500, "from a later run")] {
-        let mut window = Window::new(settings(None), Vec::new(), Vec::new());
-        let acceptance = Some(Acceptance { initiated_at, splay_seconds: 0 });
+        let mut window = Window::new(settings(None), Vec::new());
+        let acceptance = Some(Acceptance { initiated_at, splay_seconds: 0, has_appeared: false });
         let start = Start { sent_ms: 0, acceptance };
         window.resume(EarlierStart { node: name("a"), start, is_silent: true }, 9000 * SECOND);
         let mut is_first = true;
@@ -204,5 +204,78 @@ fn shell_command_succeeds_only_with_exit_code_zero() {
     ] {
         let result = WorkResult::of_shell_command(&reply(&name("a"), status, "denied", &data));
         assert_eq!((result.kind.is_done(), result.message.as_str()), (message.is_empty(), message));
+    }
+}
+
+/// Returns the result that a later command gets for a node that has accepted a run at second 500.
+fn fetch(has_appeared: bool, data: &Value) -> WorkResult {
+    let mut window = Window::new(settings(None), Vec::new());
+    let acceptance = Some(Acceptance { initiated_at: 500, splay_seconds: 0, has_appeared });
+    let start = Start { sent_ms: 0, acceptance };
+    window.resume(EarlierStart { node: name("a"), start, is_silent: false }, 9000 * SECOND);
+    run(&mut window, 9000 * SECOND, |node, _, _| Some(reply(node, 0, "OK", data)));
+    only_result(&window)
+}
+
+#[test]
+fn later_noop_run_does_not_make_up_for_the_requested_one() {
+    let mut data = Value::Object(clean_run(&name("a"), Some(Poll::SummaryWithLog)).data);
+    data["summary"]["events"] = json!({"noop": 1});
+    assert_eq!(fetch(true, &data).kind, ResultKind::Unknown);
+}
+
+#[test]
+fn run_that_an_earlier_command_has_seen_and_that_left_no_summary_has_failed() {
+    let disabled = json!({"applying": false, "enabled": false, "lastrun": 400});
+    assert_eq!(fetch(true, &disabled).kind, ResultKind::Failed);
+    assert_eq!(fetch(false, &disabled).kind, ResultKind::Disabled);
+}
+
+#[test]
+fn node_cannot_extend_its_time_limit_without_end() {
+    let mut window = Window::new(settings(None), vec![name("a")]);
+
+    let end = run(&mut window, Duration::ZERO, |node, _, now| {
+        let mut data = json!({
+            "initiated_at": 1, "applying": false, "enabled": true, "lastrun": now.as_secs(),
+            "summary": {"application": {"run_mode": "user"}},
+        });
+        if now.is_zero() {
+            data["summary"] = "--splaylimit 99999999999".into();
+        }
+        Some(reply(node, 0, "OK", &data))
+    });
+
+    assert_eq!(only_result(&window).kind, ResultKind::Unknown);
+    assert!(end < 6000 * SECOND);
+}
+
+#[test]
+fn shell_command_keeps_its_slot_beyond_a_short_timeout() {
+    let limits = RunLimits::of_shell_command(&Default::default(), 180 * SECOND);
+    let settings = Settings { work: FollowedWork::ShellCommand, limits, ..settings(Some(1)) };
+    let mut window = Window::new(settings, vec![name("a"), name("b")]);
+    let mut starts = Vec::new();
+
+    run(&mut window, Duration::ZERO, |_, _, now| {
+        starts.push(now.as_secs());
+        None
+    });
+
+    assert_eq!(starts, [0, 181]);
+}
+
+#[test]
+fn second_machine_with_the_same_name_is_not_hidden() {
+    for work in [FollowedWork::PuppetRun, FollowedWork::ShellCommand] {
+        let (node, mut window) =
+            (name("a"), Window::new(Settings { work, ..settings(None) }, vec![name("a")]));
+        let exit = |code: u8| reply(&node, 0, "OK", &json!({"initiated_at": 1, "exitcode": code}));
+        window.on_sent(&window.startable(), Duration::ZERO);
+
+        window.on_start_reply(&node, &exit(0), SECOND);
+        window.on_repeated_reply(&node, &exit(1), Duration::ZERO);
+
+        assert!(window.is_over() && only_result(&window).kind.counts_towards_stop());
     }
 }

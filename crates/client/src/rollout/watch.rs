@@ -29,7 +29,7 @@ use crate::results::RpcReply;
 const ATTEMPTS: u8 = 3;
 /// The shortest pause between two polls.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// The longest one.
+/// The longest pause between two polls.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// A request that follows a run.
@@ -43,13 +43,13 @@ pub(super) enum Poll {
 
 /// The conclusion from one poll.
 #[derive(Debug, PartialEq)]
-pub(super) enum Finding {
+pub(super) enum PollOutcome {
     /// The run is in progress, or may still appear.
     Running,
     /// The run has ended, and its summary is due.
     NeedsSummary,
     /// The poll has failed, which shows nothing yet.
-    Nothing,
+    Inconclusive,
     /// Several polls in a row have failed. The run may still be in progress.
     Lost(WorkResult),
     Ended(WorkResult),
@@ -62,12 +62,10 @@ pub(super) struct Watch {
     sent_at: Duration,
     acceptance: Acceptance,
     next: Poll,
-    /// True if a poll has shown Puppet applying a catalog.
-    was_applying: bool,
     /// True if the last poll has shown that Puppet has stopped without a new summary.
-    has_vanished: bool,
+    has_stopped_early: bool,
     /// The latest `lastrun` that is known not to be this run's.
-    foreign_run: u64,
+    ignored_lastrun: u64,
     failed_polls: u8,
     failed_summaries: u8,
 }
@@ -103,9 +101,8 @@ impl Watch {
             sent_at,
             acceptance,
             next: Poll::Status,
-            was_applying: false,
-            has_vanished: false,
-            foreign_run: acceptance.initiated_at,
+            has_stopped_early: false,
+            ignored_lastrun: acceptance.initiated_at,
             failed_polls: 0,
             failed_summaries: 0,
         }
@@ -127,7 +124,7 @@ impl Watch {
 
     /// Returns the time of the next poll, which comes early if a limit passes before it.
     pub(super) fn next_poll_at(&self, now: Duration, settings: &Settings) -> Duration {
-        let is_urgent = self.has_vanished || (1..ATTEMPTS).contains(&self.failed_polls);
+        let is_urgent = self.has_stopped_early || (1..ATTEMPTS).contains(&self.failed_polls);
         let pause =
             if is_urgent { PAUSE_MIN } else { pause_after(now.saturating_sub(self.sent_at)) };
         let deadline = self.deadline(self.limit(settings));
@@ -140,18 +137,18 @@ impl Watch {
         reply: &RpcReply,
         polled_at: Duration,
         settings: &Settings,
-    ) -> Finding {
+    ) -> PollOutcome {
         if !reply.status.is_ok() {
             // Many agents fail to load the report that contains the log.
             if self.next == Poll::SummaryWithLog {
                 self.next = Poll::Summary;
-                return Finding::NeedsSummary;
+                return PollOutcome::NeedsSummary;
             }
             let reason = without_node(reply.reason(), &reply.sender);
             return self.on_failure(&format!("was refused: {reason}"), polled_at, settings);
         }
         if self.next != Poll::Status {
-            return self.on_summary(RunSummary(&reply.data), &reply.sender, settings);
+            return self.on_summary(reply, polled_at, settings);
         }
         match AgentStatus::read(&reply.data) {
             Some(status) => self.on_status(status, polled_at, settings),
@@ -165,7 +162,7 @@ impl Watch {
         what_happened: &str,
         polled_at: Duration,
         settings: &Settings,
-    ) -> Finding {
+    ) -> PollOutcome {
         let message = format!("puppet {} {what_happened}", self.next.action());
         // A log that exceeds the broker's limit on messages is lost each time, while `status` keeps working.
         // So the two are tried in turn, which tells that case from a node that is cut off.
@@ -176,11 +173,11 @@ impl Watch {
         let is_lost = self.failed_polls >= ATTEMPTS;
         let is_late = polled_at >= self.deadline(settings.limits.end);
         if self.failed_summaries >= 2 * ATTEMPTS || (is_lost && is_late) {
-            Finding::Ended(self.unknown(message))
+            PollOutcome::Ended(self.unknown(message))
         } else if is_lost {
-            Finding::Lost(self.unknown(message))
+            PollOutcome::Lost(self.unknown(message))
         } else {
-            Finding::Nothing
+            PollOutcome::Inconclusive
         }
     }
 
@@ -189,56 +186,64 @@ impl Watch {
         status: AgentStatus,
         polled_at: Duration,
         settings: &Settings,
-    ) -> Finding {
+    ) -> PollOutcome {
         self.failed_polls = 0;
-        self.was_applying |= status.is_applying;
-        if status.has_run_after(self.foreign_run) {
+        self.acceptance.has_appeared |= status.is_applying;
+        if status.has_run_after(self.ignored_lastrun) {
             let may_get_log = self.failed_summaries < ATTEMPTS;
             self.next = if may_get_log { Poll::SummaryWithLog } else { Poll::Summary };
-            return Finding::NeedsSummary;
+            return PollOutcome::NeedsSummary;
         }
         // The agent reads `lastrun` before it looks at Puppet's lock, so a run can end between the two.
         // Only a second poll shows that there really is no new summary.
-        let has_vanished = self.was_applying && !status.is_applying;
-        if std::mem::replace(&mut self.has_vanished, has_vanished) && has_vanished {
+        let has_stopped_early = self.acceptance.has_appeared && !status.is_applying;
+        if std::mem::replace(&mut self.has_stopped_early, has_stopped_early) && has_stopped_early {
             let message = "Puppet ended without a summary, so it was probably killed";
-            return Finding::Ended(self.result(ResultKind::Failed, message));
+            return PollOutcome::Ended(self.result(ResultKind::Failed, message));
         }
-        if let Some(lock) = status.lock.filter(|_| !self.was_applying) {
-            return Finding::Ended(WorkResult::disabled(&lock));
+        if let Some(lock) = status.lock.filter(|_| !self.acceptance.has_appeared) {
+            return PollOutcome::Ended(WorkResult::disabled(&lock));
         }
         let limit = self.limit(settings);
-        if has_vanished || polled_at < self.deadline(limit) {
-            return Finding::Running;
+        if has_stopped_early || polled_at < self.deadline(limit) {
+            return PollOutcome::Running;
         }
         let limit = humantime::format_duration(limit);
-        Finding::Ended(self.unknown(if self.was_applying {
+        PollOutcome::Ended(self.unknown(if self.acceptance.has_appeared {
             format!("still running after {limit}")
         } else {
             format!("no run appeared within {limit}")
         }))
     }
 
-    fn on_summary(&mut self, summary: RunSummary<'_>, node: &str, settings: &Settings) -> Finding {
-        if summary.ended_at() <= self.foreign_run {
-            return Finding::Ended(self.unknown("the summary of the run is missing"));
+    fn on_summary(
+        &mut self,
+        reply: &RpcReply,
+        polled_at: Duration,
+        settings: &Settings,
+    ) -> PollOutcome {
+        let summary = RunSummary(&reply.data);
+        if summary.ended_at() <= self.ignored_lastrun {
+            return PollOutcome::Ended(self.unknown("the summary of the run is missing"));
         }
         if !summary.is_from_agent() {
             // Either our run is still to come or in progress, or `puppet apply` has replaced its summary.
-            self.foreign_run = summary.ended_at();
+            self.ignored_lastrun = summary.ended_at();
             self.next = Poll::Status;
-            return if self.was_applying {
-                Finding::Ended(self.unknown("puppet apply has replaced the summary of the run"))
+            let is_late = polled_at >= self.deadline(settings.limits.end);
+            return if self.acceptance.has_appeared || is_late {
+                PollOutcome::Ended(self.unknown("puppet apply has replaced the summary of the run"))
             } else {
-                Finding::Running
+                PollOutcome::Running
             };
         }
-        Finding::Ended(self.judge(summary, node, settings))
+        PollOutcome::Ended(self.judge(summary, &reply.sender, settings))
     }
 
     fn judge(&self, summary: RunSummary<'_>, node: &str, settings: &Settings) -> WorkResult {
         let is_later = self.is_later_run(summary, settings);
         let environment = settings.inputs.get("environment").and_then(Value::as_str);
+        let is_noop_requested = settings.inputs.get("noop").is_some_and(|noop| *noop == true);
         let verdict = summary.judge(ExpectedRun {
             node,
             after: self.acceptance.initiated_at,
@@ -253,6 +258,10 @@ impl Watch {
                 ResultKind::Unknown,
                 "no log, so a cached catalog may have been applied".to_owned(),
             ),
+            // An operator has looked into a failure with `--noop`, which does not make up for the requested run.
+            RunResult::Pending if is_later && !is_noop_requested => {
+                (ResultKind::Unknown, "a later noop run has replaced the result".to_owned())
+            }
             RunResult::Changed => (ResultKind::Changed, String::new()),
             RunResult::Unchanged => (ResultKind::Unchanged, String::new()),
             RunResult::Pending => (ResultKind::Pending, String::new()),
@@ -283,7 +292,7 @@ impl Watch {
 
     /// Returns true if a run began so long after the request that it cannot be the requested one.
     fn is_later_run(&self, summary: RunSummary<'_>, settings: &Settings) -> bool {
-        let Acceptance { initiated_at, splay_seconds } = self.acceptance;
+        let Acceptance { initiated_at, splay_seconds, .. } = self.acceptance;
         let is_beyond = |time: u64, limit: Duration| {
             time.saturating_sub(initiated_at) > limit.as_secs().saturating_add(splay_seconds)
         };
@@ -296,7 +305,7 @@ impl Watch {
     /// Returns the limit that passes next: that for the start, until the run has appeared.
     fn limit(&self, settings: &Settings) -> Duration {
         let limits = settings.limits;
-        if self.was_applying { limits.end } else { limits.start.min(limits.end) }
+        if self.acceptance.has_appeared { limits.end } else { limits.start.min(limits.end) }
     }
 
     fn unknown(&self, message: impl Into<String>) -> WorkResult {

@@ -15,7 +15,9 @@
 //! The driver stores each start before it sends the request, so both also hold across a crash.
 
 mod node;
+mod replies;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -25,19 +27,15 @@ use serde_json::{Map, Value};
 pub(crate) use self::node::Tally;
 use self::node::{Node, Phase};
 use super::result::{ResultKind, WorkResult};
-use super::watch::{Finding, Poll, Watch, pause_after};
+use super::watch::{Poll, Watch};
 use super::work::{FollowedWork, RunLimits, requested_splay_seconds};
 use crate::job::{Acceptance, Start};
-use crate::puppet_run::{self, Refusal};
-use crate::results::RpcReply;
 use crate::rpc::Batches;
 
 /// The shortest time between two rounds of polls.
 const ROUND: Duration = Duration::from_millis(200);
 /// Limit on the polls of one round, which allows 100 a second. Further ones wait for the next round.
 const ROUND_POLLS_MAX: usize = 20;
-/// The shortest pause before a busy node gets the request again.
-const BUSY_PAUSE_MIN: Duration = Duration::from_secs(5);
 /// The message of a node that has not replied to the request itself.
 const NO_REPLY: &str = "no reply to the request";
 
@@ -77,11 +75,9 @@ pub(crate) struct EarlierStart {
 /// A change in the state of a node, which its job must store.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Change {
-    /// The node replaces a disabled one within `--limit`.
-    Added,
     /// The node has refused the request because another run is in progress, and will get it again.
     Busy,
-    /// The node has accepted the request, or replies again after it had fallen silent.
+    /// The node has accepted the request, has begun its run, or replies again after it had fallen silent.
     Running(Acceptance),
     /// The node has a result. An unknown one may still be replaced.
     Result(WorkResult),
@@ -96,8 +92,6 @@ pub(crate) struct Window {
     tally: Tally,
     /// The nodes that wait for a slot, in order.
     queue: VecDeque<Identity>,
-    /// The nodes beyond `--limit`, in order.
-    reserve: VecDeque<Identity>,
     /// The nodes whose next poll is due, in order.
     due: VecDeque<Identity>,
     /// The time at which each node next needs attention.
@@ -111,14 +105,13 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    /// Creates a window for nodes, which start in this order. Each disabled one is replaced from `reserve`.
-    pub(crate) fn new(settings: Settings, nodes: Vec<Identity>, reserve: Vec<Identity>) -> Self {
+    /// Creates a window for nodes, which start in this order.
+    pub(crate) fn new(settings: Settings, nodes: Vec<Identity>) -> Self {
         let mut window = Self {
             settings,
             nodes: BTreeMap::new(),
             tally: Tally::default(),
             queue: VecDeque::new(),
-            reserve: reserve.into(),
             due: VecDeque::new(),
             timers: BTreeSet::new(),
             resting_slots: VecDeque::new(),
@@ -138,7 +131,7 @@ impl Window {
         let node = match start.acceptance {
             Some(acceptance) => {
                 let watch = Watch::new(sent_at, acceptance);
-                let unknown = watch.result(ResultKind::Unknown, "no result yet");
+                let unknown = watch.result(ResultKind::Unknown, "not fetched yet");
                 Node {
                     holds_slot: now < watch.deadline(self.settings.limits.end),
                     result: is_silent.then_some(unknown),
@@ -177,6 +170,11 @@ impl Window {
         self.tally.running == 0 && (self.tally.waiting == 0 || self.is_stopped())
     }
 
+    /// Returns true if a node may still be at work, even one that has fallen silent.
+    pub(crate) fn has_nodes_at_work(&self) -> bool {
+        self.tally.slots > 0
+    }
+
     /// Returns true if nodes wait only for the slots of nodes that have fallen silent.
     pub(crate) fn is_stalled(&self) -> bool {
         let is_full = self.settings.batches.is_some_and(|batches| self.tally.slots >= batches.size);
@@ -189,7 +187,7 @@ impl Window {
     }
 
     /// Returns the result of each node that was sent the request, and has not refused it for being busy.
-    pub(crate) fn results(&self) -> impl Iterator<Item = (&Identity, WorkResult)> {
+    pub(crate) fn results(&self) -> impl Iterator<Item = (&Identity, Cow<'_, WorkResult>)> {
         self.nodes.iter().filter_map(|(name, node)| {
             let so_far = || match &node.phase {
                 Phase::Sent { .. } => Some(WorkResult::new(ResultKind::Unknown, NO_REPLY)),
@@ -198,7 +196,10 @@ impl Window {
                 }
                 Phase::Waiting | Phase::Unanswered { .. } | Phase::Over => None,
             };
-            Some((name, node.result.clone().or_else(so_far)?))
+            Some((
+                name,
+                node.result.as_ref().map(Cow::Borrowed).or_else(|| so_far().map(Cow::Owned))?,
+            ))
         })
     }
 
@@ -239,9 +240,9 @@ impl Window {
     /// Notes that the request was sent to these startable nodes.
     pub(super) fn on_sent(&mut self, names: &[Identity], now: Duration) {
         let timeout = now.saturating_add(self.settings.reply_timeout);
+        let sent = BTreeSet::from_iter(names);
+        self.queue.retain(|name| !sent.contains(name));
         for name in names {
-            let position = self.queue.iter().position(|queued| queued == name);
-            position.and_then(|position| self.queue.remove(position));
             self.update(name, |node| {
                 node.phase = Phase::Sent { sent_at: now };
                 node.holds_slot = true;
@@ -286,61 +287,9 @@ impl Window {
         polls
     }
 
-    /// Handles the reply to the request itself, which may come after its timeout.
-    pub(super) fn on_start_reply(&mut self, name: &Identity, reply: &RpcReply, now: Duration) {
-        let Some(Phase::Sent { sent_at } | Phase::Unanswered { sent_at }) =
-            self.nodes.get(name).map(|node| &node.phase)
-        else {
-            return;
-        };
-        let sent_at = *sent_at;
-        if self.settings.work == FollowedWork::ShellCommand {
-            return self.finish(name, WorkResult::of_shell_command(reply), now);
-        }
-        if !reply.status.is_ok() {
-            return self.on_refusal(name, Refusal::read(reply), now);
-        }
-        let Some(initiated_at) = puppet_run::initiated_at(&reply.data) else {
-            return self.on_unanswered(name, sent_at, "the agent does not report initiated_at");
-        };
-        let splay_seconds = puppet_run::splay_seconds(&reply.data)
-            .unwrap_or_else(|| requested_splay_seconds(&self.settings.inputs));
-        let watch = Watch::new(sent_at, Acceptance { initiated_at, splay_seconds });
-        self.changes.push((name.clone(), Change::Running(watch.acceptance())));
-        let timer = Some(watch.next_poll_at(now, &self.settings));
-        let followed = Node::new(Phase::Followed { watch, polled_at: None });
-        self.update(name, |node| *node = Node { holds_slot: true, timer, ..followed });
-    }
-
-    /// Handles the reply to the poll that was sent at `sent_at`.
-    pub(super) fn on_poll_reply(
-        &mut self,
-        name: &Identity,
-        reply: &RpcReply,
-        sent_at: Duration,
-        now: Duration,
-    ) {
-        self.end_poll(name, sent_at, now, |watch, settings| {
-            watch.on_reply(reply, sent_at, settings)
-        });
-    }
-
-    /// Handles a poll that has failed. `what_happened` follows the name of its action in a message.
-    pub(super) fn on_poll_failure(
-        &mut self,
-        name: &Identity,
-        what_happened: &str,
-        sent_at: Duration,
-        now: Duration,
-    ) {
-        self.end_poll(name, sent_at, now, |watch, settings| {
-            watch.on_failure(what_happened, sent_at, settings)
-        });
-    }
-
     fn on_timer(&mut self, name: &Identity, now: Duration) {
         match self.nodes.get(name).map(|node| &node.phase) {
-            // A busy node has waited longer than all others.
+            // A node that was busy goes to the front of the queue, because it has waited longest.
             Some(Phase::Waiting) => self.queue.push_front(name.clone()),
             Some(&Phase::Sent { sent_at }) => self.on_unanswered(name, sent_at, NO_REPLY),
             Some(Phase::Unanswered { .. }) => self.free_slot(name, now),
@@ -352,95 +301,14 @@ impl Window {
         }
     }
 
-    /// Gives up on a node whose work cannot be followed. It keeps its slot until its time limit.
-    fn on_unanswered(&mut self, name: &Identity, sent_at: Duration, message: &str) {
-        let deadline = self.slot_deadline(sent_at);
-        self.update(name, |node| {
-            node.phase = Phase::Unanswered { sent_at };
-            node.timer = Some(deadline);
-        });
-        self.set_result(name, WorkResult::new(ResultKind::Unknown, message));
-    }
-
-    fn on_refusal(&mut self, name: &Identity, refusal: Refusal, now: Duration) {
-        // The node has done no work, so its slot needs no pause.
-        self.update(name, |node| node.holds_slot = false);
-        let busy_since = self.nodes.get(name).and_then(|node| node.busy_since).unwrap_or(now);
-        let limit = self.settings.limits.end;
-        let busy_for = now.saturating_sub(busy_since);
-        let result = match refusal {
-            Refusal::Busy if busy_for < limit => {
-                let pause = pause_after(busy_for).max(BUSY_PAUSE_MIN).min(limit - busy_for);
-                let waiting = Node { busy_since: Some(busy_since), ..Node::new(Phase::Waiting) };
-                self.update(name, |node| *node = Node { timer: Some(now + pause), ..waiting });
-                return self.changes.push((name.clone(), Change::Busy));
-            }
-            Refusal::Busy => {
-                let limit = humantime::format_duration(limit);
-                WorkResult::new(ResultKind::NotRun, format!("busy with another run for {limit}"))
-            }
-            Refusal::Disabled(lock) => WorkResult::disabled(&lock),
-            Refusal::Other(reason) => WorkResult::new(ResultKind::NotRun, reason),
-        };
-        self.finish(name, result, now);
-    }
-
-    /// Ends the poll that was sent at `sent_at`, unless it has timed out already.
-    fn end_poll(
-        &mut self,
-        name: &Identity,
-        sent_at: Duration,
-        now: Duration,
-        conclude: impl FnOnce(&mut Watch, &Settings) -> Finding,
-    ) {
-        let Some(Node { phase: Phase::Followed { watch, polled_at }, result, .. }) =
-            self.nodes.get_mut(name)
-        else {
-            return;
-        };
-        if polled_at.take_if(|polled_at| *polled_at == sent_at).is_none() {
-            return;
-        }
-        let finding = conclude(watch, &self.settings);
-        let next_poll_at = watch.next_poll_at(now, &self.settings);
-        let comeback =
-            result.is_some().then(|| (name.clone(), Change::Running(watch.acceptance())));
-        match finding {
-            Finding::Ended(result) => self.finish(name, result, now),
-            // Summaries go first, because each frees a slot.
-            Finding::NeedsSummary => {
-                self.update(name, |node| node.timer = None);
-                self.due.push_front(name.clone());
-            }
-            Finding::Nothing => self.update(name, |node| node.timer = Some(next_poll_at)),
-            Finding::Running => {
-                self.changes.extend(comeback);
-                self.update(name, |node| {
-                    node.result = None;
-                    node.is_unchecked = false;
-                    node.timer = Some(next_poll_at);
-                });
-            }
-            Finding::Lost(result) => {
-                self.update(name, |node| node.timer = Some(next_poll_at));
-                self.set_result(name, result);
-            }
-        }
-    }
-
     /// Gives a node its final result.
     fn finish(&mut self, name: &Identity, result: WorkResult, now: Duration) {
-        let is_disabled = result.kind == ResultKind::Disabled;
         self.free_slot(name, now);
         self.update(name, |node| {
             node.phase = Phase::Over;
             node.timer = None;
         });
         self.set_result(name, result);
-        if is_disabled && let Some(substitute) = self.reserve.pop_front() {
-            self.changes.push((substitute.clone(), Change::Added));
-            self.enqueue(substitute);
-        }
     }
 
     fn set_result(&mut self, name: &Identity, result: WorkResult) {
@@ -469,7 +337,7 @@ impl Window {
             FollowedWork::PuppetRun => {
                 limits.end.saturating_add(Duration::from_secs(requested_splay_seconds(inputs)))
             }
-            FollowedWork::ShellCommand => *reply_timeout,
+            FollowedWork::ShellCommand => limits.end.max(*reply_timeout),
         })
     }
 
@@ -478,7 +346,8 @@ impl Window {
         self.is_closed || self.settings.stop_at.is_some_and(is_exceeded)
     }
 
-    fn enqueue(&mut self, name: Identity) {
+    /// Adds a node at the end of the queue.
+    pub(crate) fn enqueue(&mut self, name: Identity) {
         if !self.nodes.contains_key(&name) {
             self.queue.push_back(name.clone());
             self.insert(name, Node::new(Phase::Waiting));

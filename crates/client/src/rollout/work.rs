@@ -77,6 +77,16 @@ impl FollowedWork {
     }
 }
 
+impl RunLimits {
+    /// Returns the limit of a shell command: its input `timeout`, or else the time that its agent allows.
+    pub(crate) fn of_shell_command(inputs: &Map<String, Value>, agent_timeout: Duration) -> Self {
+        let seconds =
+            inputs.get("timeout").and_then(Value::as_f64).filter(|seconds| *seconds > 0.0);
+        let end = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        Self { end: end.unwrap_or(agent_timeout), ..Self::default() }
+    }
+}
+
 /// Turns off the splay in the inputs of `runonce`, unless the user has decided about it. A batch protects the
 /// Puppet Server already, and a node would hold its slot while it sleeps.
 pub(crate) fn avoid_splay(inputs: &mut Map<String, Value>) {

@@ -24,7 +24,7 @@ pub struct RetryArgs {
     /// The nodes that have failed, and those whose steps were undone [default, without --silent]
     #[arg(long)]
     pub failed: bool,
-    /// The silent and running nodes; they may have run the action already
+    /// The silent nodes and those with a running task; they may have run the action already
     #[arg(long)]
     pub silent: bool,
 }
@@ -106,7 +106,12 @@ impl RetryArgs {
                 false
             }
         };
-        job.progress().in_states(is_chosen).cloned().collect()
+        // The next run fetches the result of a Puppet run in progress, which must also keep its slot.
+        let progress = job.progress();
+        let is_in_progress = |node: &Identity| {
+            progress.state(node) == Some(State::Running) && progress.is_followable(node)
+        };
+        progress.in_states(is_chosen).filter(|node| !is_in_progress(node)).cloned().collect()
     }
 }
 

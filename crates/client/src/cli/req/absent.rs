@@ -32,6 +32,8 @@ pub(super) async fn take(
     session: &mut Session<'_>,
 ) -> Result<Vec<Identity>, CommandError> {
     let has_batches = batches.is_some_and(|batches| batches.size < found.nodes.len());
+    // With `--wait`, an offline node would hold its slot until the time limit for a run.
+    let has_slots = has_batches && session.client.options.wait;
     let may_ping = job.is_named() || found.is_listed || has_batches;
     if found.have_answered || found.nodes.is_empty() || !may_ping {
         return Ok(Vec::new());
@@ -42,8 +44,9 @@ pub(super) async fn take(
         Finding::Unanswered(_) | Finding::Unneeded => None,
     };
     let is_at_risk = |routes: &Judgement| routes.has_obstacle() || job.kind() == Kind::Continued;
-    let spares_absent =
-        job.is_named() || (found.is_listed && routes.as_deref().is_some_and(is_at_risk));
+    let spares_absent = job.is_named()
+        || has_slots
+        || (found.is_listed && routes.as_deref().is_some_and(is_at_risk));
     // Batches can only be held back for nodes whose answers have shown their regions.
     let has_far_region = |routes: &Judgement| routes.open_regions() != routes.local_regions();
     let needs_regions = routes.as_deref().is_some_and(|routes| {

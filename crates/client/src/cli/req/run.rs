@@ -30,7 +30,7 @@ use crate::rpc::{Call, Gathered, Recipients, send_only};
 
 /// A request, checked as far as possible without a broker.
 pub(super) struct Plan {
-    ddl: AgentDdl,
+    pub(super) ddl: AgentDdl,
     /// The action. With `--wait`, it has the outputs of its results.
     pub(super) action: Action,
     pub(super) data: Map<String, Value>,

@@ -72,7 +72,8 @@ impl ReqArgs {
         let earlier = earlier_starts(&mut session.client.job);
         let settings = self.settings(plan, wait, &earlier, session.client);
         let nodes = std::mem::take(&mut chosen.found.nodes);
-        let window = Window::new(settings, nodes, std::mem::take(&mut chosen.reserve));
+        let window = Window::new(settings, nodes);
+        let mut reserve = std::mem::take(&mut chosen.reserve).into_iter();
         let requests = Requests {
             agent: &self.agent,
             action: &self.action,
@@ -84,7 +85,11 @@ impl ReqArgs {
         let started = std::time::SystemTime::now();
         while !driver.is_over() {
             let step = driver.step(session.client).await;
-            store(&step.changes, &mut session.client.job)?;
+            let job = &mut session.client.job;
+            let freed = store(&step.changes, job)?;
+            let substitutes: Vec<_> = reserve.by_ref().take(freed).collect();
+            job.add_substitutes(&substitutes)?;
+            substitutes.into_iter().for_each(|node| driver.window.enqueue(node));
             screen.show(&step, &driver.window, session.console);
         }
         drop(screen);
@@ -112,7 +117,12 @@ impl ReqArgs {
             batches: self.batch.batches(),
             stop_at,
             reply_timeout: self.reply_timeout(plan, client),
-            limits: wait.limits,
+            limits: match wait.work {
+                FollowedWork::PuppetRun => wait.limits,
+                FollowedWork::ShellCommand => {
+                    RunLimits::of_shell_command(&plan.data, plan.ddl.timeout())
+                }
+            },
             is_strict: client.is_strict,
         }
     }
@@ -125,14 +135,12 @@ fn earlier_starts(job: &mut Job) -> Vec<EarlierStart> {
         .collect()
 }
 
-/// Writes changes to the job, and waits until they are on the disk.
-fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<(), JobError> {
+/// Writes changes to the job, and waits until they are on the disk. Returns the number of places within
+/// `--limit` that disabled nodes have given back.
+fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobError> {
+    let mut freed = 0;
     for (node, change) in changes {
         let (state, message) = match change {
-            Change::Added => {
-                job.add_substitute(node)?;
-                continue;
-            }
             Change::Running(acceptance) => {
                 job.set_running(node, *acceptance);
                 continue;
@@ -141,6 +149,7 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<(), JobError> 
             Change::Result(result) => match result.kind {
                 ResultKind::Disabled => {
                     job.set_disabled(node, format!("not run: {}", result.message));
+                    freed += usize::from(!job.progress().was_asked(node));
                     continue;
                 }
                 ResultKind::Changed
@@ -156,5 +165,6 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<(), JobError> 
         };
         job.set_followed_state(node, NodeResult { state, message });
     }
-    job.save()
+    job.save()?;
+    Ok(freed)
 }

@@ -169,7 +169,7 @@ impl Fleet {
         let stop_at = allowed.map(|allowed| StopAt { allowed, earlier });
         let waiting = self.machines.keys().filter(|node| !self.job.contains_key(*node));
         let settings = Settings { stop_at, ..settings(Some(slots)) };
-        let mut window = Window::new(settings, waiting.cloned().collect(), Vec::new());
+        let mut window = Window::new(settings, waiting.cloned().collect());
         for (node, stored) in &self.job {
             if let &Stored::Open { start, is_silent } = stored {
                 window.resume(EarlierStart { node: node.clone(), start, is_silent }, self.now);
@@ -214,7 +214,7 @@ impl Fleet {
             }
             Change::Result(result) if result.kind.is_open() => *is_silent = true,
             Change::Result(result) => drop(self.job.insert(node, Stored::Ended(result.kind))),
-            Change::Busy | Change::Added => drop(self.job.remove(&node)),
+            Change::Busy => drop(self.job.remove(&node)),
         }
     }
 }

@@ -11,7 +11,7 @@ fn situations() -> Vec<Value> {
 fn replay(situation: &Value, states: &[&Value]) -> WorkResult {
     let inputs = situation["request"].as_object().unwrap().clone();
     let settings = Settings { inputs, ..settings(None) };
-    let mut window = Window::new(settings, vec![name("web1.example.net")], Vec::new());
+    let mut window = Window::new(settings, vec![name("web1.example.net")]);
     let mut polls = 0_usize;
     run(&mut window, Duration::ZERO, |node, poll, _| {
         polls += usize::from(poll == Some(Poll::Status));

@@ -179,7 +179,7 @@ async fn node_that_falls_silent_stops_the_job_until_it_reports_its_result() {
     let stopped = site.roll_out(options).await;
     assert_eq!((stopped.code(), runs(NODES)), (2, [1, 0, 0, 0]));
     assert!(stopped.out.contains("puppet status got no reply"), "{stopped:?}");
-    assert!(stopped.err.contains("again"), "{stopped:?}");
+    assert!(stopped.err.contains("Rerun this command to fetch"), "{stopped:?}");
 
     with("a", |node| node.silent_for = &[]);
     let finished = site.roll_out(options).await;
@@ -302,4 +302,42 @@ async fn wait_is_refused_for_other_actions_and_is_part_of_the_job() {
         assert!(ended.code() == 64 && error.contains(expected), "{line}: {error}");
     }
     assert_eq!(runs(NODES), [1, 0, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn canary_that_is_disabled_after_its_failure_keeps_its_place_within_the_limit() {
+    let (site, _us) = Site::with_puppet().await;
+    with("a", |node| node.is_broken = true);
+    site.roll_out("--job deploy --limit 1").await;
+
+    with("a", |node| node.lock = Some("broken"));
+    site.jobs("retry deploy").await;
+    for _ in 0..2 {
+        site.roll_out("--job deploy --limit 1").await;
+    }
+
+    assert_eq!(runs(NODES), [1, 0, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn retry_of_silent_nodes_leaves_runs_in_progress_alone() {
+    let (site, _us) = Site::with_puppet().await;
+    timeout(10 * SECOND, site.roll_out("--batch 2 --job deploy")).await.unwrap_err();
+
+    site.jobs("retry deploy --silent").await;
+    let ended = site.roll_out("--batch 2 --job deploy").await;
+
+    assert_eq!((ended.code(), runs(NODES)), (0, [1; 4]), "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn offline_node_of_a_list_takes_no_slot() {
+    let (site, _us) = Site::with_puppet().await;
+    let list = site.write("nodes.txt", "0ffline\na\n");
+    let begun = tokio::time::Instant::now();
+
+    let ended = site.roll_out(&format!("--batch 1 --nodes {list}")).await;
+
+    assert_eq!((ended.code(), runs(NODES)), (2, [1, 0, 0, 0]), "{ended:?}");
+    assert!(start_of("a") - begun < 60 * SECOND);
 }

@@ -1,11 +1,12 @@
 //! Prints the results of a rollout, in the form of replies to its request.
 
+use std::borrow::Cow;
 use std::time::SystemTime;
 
-use antiphon_output::human;
 use antiphon_wire::Identity;
 
 use crate::cli::job::Chosen;
+use crate::cli::reach::Purpose;
 use crate::cli::req::ReqArgs;
 use crate::cli::req::print::Report;
 use crate::cli::req::run::Plan;
@@ -13,28 +14,27 @@ use crate::cli::session::Session;
 use crate::cli::view::View;
 use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
-use crate::console::Console;
-use crate::rollout::{End, FollowedWork, NOTE, RESULT, WorkResult};
+use crate::rollout::{End, FollowedWork, NOTE, RESULT, WorkResult, missing_logs_warning};
 use crate::rpc::Gathered;
-use crate::text::some_nodes;
-
-/// The number of nodes that the warning about missing logs names.
-const NAMED: usize = 3;
 
 impl ReqArgs {
     /// Prints the results, and returns the verdict on the nodes.
     pub(super) async fn report(
         &self,
         plan: &Plan,
-        end: &End,
+        end: &End<'_>,
         started: SystemTime,
         Chosen { found, absent, .. }: &mut Chosen,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         let results: Vec<_> = end.window.results().collect();
-        let purpose = self.discovery.purpose(session.client, &plan.wanted);
-        let unanswered = end.unanswered.iter().map(Identity::as_str).collect();
-        found.explain_silence(unanswered, purpose, session).await;
+        if let Some(unanswered) = &end.unanswered {
+            let purpose = self.discovery.purpose(session.client, &plan.wanted);
+            let purpose = Purpose { action: Some((&self.agent, unanswered.action)), ..purpose };
+            session.client.last_sent = Some(unanswered.sent.clone());
+            let silent = unanswered.nodes.iter().map(Identity::as_str).collect();
+            found.explain_silence(silent, purpose, session).await;
+        }
 
         let mut gathered = self.as_replies(&results, absent, session.client);
         let stats = &mut gathered.results.stats;
@@ -48,9 +48,12 @@ impl ReqArgs {
             let report = Report { action: &plan.action, view, gathered: &gathered, found, absent };
             verdict = self.print(report, session).await?;
         }
-        warn_of_missing_logs(&results, session.console);
+        if let Some(warning) = missing_logs_warning(end.window.results()) {
+            session.console.warn(&warning);
+        }
 
-        let has_replied = |(node, _): &(&Identity, WorkResult)| end.window.has_replied(node);
+        let has_replied =
+            |(node, _): &(&Identity, Cow<'_, WorkResult>)| end.window.has_replied(node);
         Ok(match verdict {
             // The region of the remaining nodes was lost, or the user has interrupted the command.
             _ if session.client.job.has_unasked() => Verdict::Partial,
@@ -63,7 +66,7 @@ impl ReqArgs {
     /// Returns each result as a reply. The statistics count a node without a known result as silent.
     fn as_replies(
         &self,
-        results: &[(&Identity, WorkResult)],
+        results: &[(&Identity, Cow<'_, WorkResult>)],
         absent: &[Identity],
         client: &Client,
     ) -> Gathered {
@@ -89,7 +92,7 @@ impl ReqArgs {
     fn view_of_results(
         &self,
         plan: &Plan,
-        results: &[(&Identity, WorkResult)],
+        results: &[(&Identity, Cow<'_, WorkResult>)],
         client: &Client,
     ) -> Result<View, CommandError> {
         let mut options = client.options.clone();
@@ -103,18 +106,5 @@ impl ReqArgs {
             options.group_by = columns.map(str::to_owned).collect();
         }
         View::of_action(&options, self.format, &self.agent, &plan.action)
-    }
-}
-
-fn warn_of_missing_logs(results: &[(&Identity, WorkResult)], console: &mut Console) {
-    let unconfirmed =
-        results.iter().filter(|(_, result)| result.kind.is_done() && result.is_unconfirmed());
-    let nodes: Vec<_> = unconfirmed.map(|(node, _)| node.as_str()).collect();
-    if !nodes.is_empty() {
-        console.warn(&format!(
-            "success is unconfirmed on {} ({}): the agent returned no log, so Puppet may have applied a cached catalog after a compile error. With --strict, such runs do not count as done",
-            human::count(nodes.len() as u64, "node"),
-            some_nodes(nodes, NAMED)
-        ));
     }
 }

@@ -6,7 +6,7 @@ use crate::cli::progress::new_bar;
 use crate::console::Console;
 use crate::rollout::{Change, Step, Tally, Window};
 
-/// The number of failures that are printed as they happen. The result has all.
+/// The number of failures that are printed as they happen. The output at the end lists all of them.
 const FAILURES_SHOWN: usize = 50;
 
 /// The progress line on standard error, which disappears when this is dropped.
@@ -30,7 +30,7 @@ impl Screen {
             lines.extend(self.failure_lines(step));
             if window.is_stalled() && !std::mem::replace(&mut self.has_explained_stall, true) {
                 lines.push(
-                    "note: the nodes with unknown results may still be at work, so no other starts until they reply or their time limit has passed"
+                    "note: the nodes with unknown results may still be running, and fill the batch. The next node starts when one of them replies or reaches its time limit"
                         .to_owned(),
                 );
             }
