@@ -28,6 +28,7 @@ pub(crate) fn is_already_reversed(call: &Call<'_>, reply: &RpcReply) -> bool {
         agent: call.ddl.metadata.name.clone(),
         action: call.action.to_owned(),
         inputs: call.data.clone(),
+        follow: false,
     };
     let answer = Answer {
         status: reply.status.0,

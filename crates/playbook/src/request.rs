@@ -25,6 +25,9 @@ pub enum Request {
         action: String,
         /// The inputs of the action.
         inputs: Map<String, Value>,
+        /// True if a node answers only when the work that the action starts has ended, with its result.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        follow: bool,
     },
     /// A Puppet task.
     Task {
@@ -99,9 +102,12 @@ impl Request {
             map.iter().map(|(key, written)| (key.clone(), value(written))).collect()
         };
         match self {
-            Self::Action { agent, action, inputs } => {
-                Self::Action { agent: agent.clone(), action: action.clone(), inputs: map(inputs) }
-            }
+            Self::Action { agent, action, inputs, follow } => Self::Action {
+                agent: agent.clone(),
+                action: action.clone(),
+                inputs: map(inputs),
+                follow: *follow,
+            },
             Self::Task { task, inputs, run_as, environment, noop } => Self::Task {
                 task: task.clone(),
                 inputs: map(inputs),
@@ -125,8 +131,8 @@ impl Request {
 impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let inputs = match self {
-            Self::Action { agent, action, inputs } => {
-                write!(f, "{agent}.{action}")?;
+            Self::Action { agent, action, inputs, follow } => {
+                write!(f, "{agent}.{action}{}", if *follow { " (followed)" } else { "" })?;
                 inputs
             }
             Self::Task { task, inputs, .. } => {

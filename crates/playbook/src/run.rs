@@ -55,6 +55,8 @@ pub struct Run {
     failed: BTreeMap<Name, String>,
     /// The nodes that may have executed steps before a crash, with these steps.
     unknown: BTreeMap<Name, Vec<String>>,
+    /// True if a rollout has continued without counting a node on which Puppet is disabled.
+    has_passed_over_disabled_nodes: bool,
     last_id: u64,
     /// The reason for a stop request.
     stopping: Option<String>,
@@ -110,6 +112,7 @@ impl Run {
             active: None,
             failed: BTreeMap::new(),
             unknown: BTreeMap::new(),
+            has_passed_over_disabled_nodes: false,
             last_id: 0,
             stopping: None,
             error: None,
@@ -175,6 +178,12 @@ impl Run {
     /// Returns true if the run has ended.
     pub fn is_done(&self) -> bool {
         self.phase == Phase::Done
+    }
+
+    /// Returns true if a rollout has continued without a node on which Puppet is disabled. Unlike the
+    /// failures that `stop_at` allows, the playbook's author has not accepted that.
+    pub fn has_passed_over_disabled_nodes(&self) -> bool {
+        self.has_passed_over_disabled_nodes
     }
 
     /// Returns the progress of each region in the current step.
@@ -360,6 +369,7 @@ impl Run {
         const WEBHOOK: Duration = Duration::from_secs(30);
         const ACTION: Duration = Duration::from_secs(60);
         step.timeout.unwrap_or_else(|| match request {
+            Request::Action { agent, follow: true, .. } if agent == "puppet" => TASK,
             Request::Action { agent, .. } => {
                 self.setup.timeouts.get(agent).copied().unwrap_or(ACTION)
             }

@@ -8,6 +8,7 @@ use antiphon_playbook::{Condition, Playbook, Problem, Request, Step, Values, Wor
 use serde_json::{Map, Value};
 
 use crate::ddl::{Action, AgentDdl, InputError, find, load};
+use crate::rollout::FollowedWork;
 
 /// The names that have a value only while a playbook runs.
 const LATER: [&str; 3] = ["region", "failed", "error"];
@@ -97,8 +98,13 @@ fn check_action(
     (values, masked): (&Values, &Values),
     ddl: &AgentDdl,
 ) -> Result<(), String> {
-    let Request::Action { action, inputs, .. } = request else { return Ok(()) };
-    let action = ddl.action(action).map_err(|error| error.to_string())?;
+    let Request::Action { agent, action, inputs, follow } = request else { return Ok(()) };
+    let described = ddl.action(action).map_err(|error| error.to_string())?;
+    let action = &match FollowedWork::of(agent, action) {
+        _ if !follow => described.clone(),
+        Some(work) => work.with_result_outputs(described.clone()),
+        None => return Err("follow works only with puppet.runonce and shell.run".to_owned()),
+    };
     let expanded = request.expand(values);
     let secret = expanded.secret_inputs(&request.expand(masked));
     let Request::Action { inputs: expanded, .. } = &expanded else { return Ok(()) };

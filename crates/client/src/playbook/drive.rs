@@ -3,6 +3,7 @@
 
 mod error;
 mod follow;
+mod rollout;
 mod watcher;
 
 use std::collections::VecDeque;
@@ -20,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 pub use error::DriveError;
 pub use watcher::{Question, Watcher};
 
+use self::rollout::FollowedAction;
 use super::check::data;
 use super::collective::by_collective;
 use super::local;
@@ -28,6 +30,7 @@ use crate::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
 use crate::ddl::find;
 use crate::request::{Ask, new_request_id};
 use crate::results::RpcReply;
+use crate::rollout::FollowedWork;
 use crate::tasks;
 
 /// The interval at which the driver checks for a stop request from another process.
@@ -182,15 +185,20 @@ impl Driver {
         self.journal.write(&Record::Asked(asked.clone()))?;
         self.journal.sync()?;
         match asked.to_send() {
-            Request::Action { agent, action, inputs } => {
+            Request::Action { agent, action, inputs, follow } => {
                 let ddl = find(agent, &client.config.libraries).map_err(|error| error.to_string());
                 let secret = asked.to_send().secret_inputs(&asked.request);
-                match ddl.and_then(|ddl| data(&ddl, action, inputs, &secret)) {
-                    Ok(data) => {
+                let checked = ddl.and_then(|ddl| Ok((data(&ddl, action, inputs, &secret)?, ddl)));
+                match (checked, FollowedWork::of(agent, action).filter(|_| *follow)) {
+                    (Ok((inputs, ddl)), Some(work)) => {
+                        let followed = FollowedAction { ddl: &ddl, action, work, inputs };
+                        Box::pin(self.follow_action(asked, followed, client, watcher)).await
+                    }
+                    (Ok((data, _)), None) => {
                         let body = json!({"agent": agent, "action": action, "data": data});
                         self.ask_nodes(asked, agent, &body, client, watcher).await
                     }
-                    Err(message) => self.refuse(asked, &message, watcher),
+                    (Err(message), _) => self.refuse(asked, &message, watcher),
                 }
             }
             Request::Task { .. } => self.run_task(asked, client, watcher).await,
@@ -326,14 +334,19 @@ async fn stopped(stop: &CancellationToken, folder: &Folder, known: bool) -> Stri
         return std::future::pending().await;
     }
     loop {
-        if let Some(reason) = folder.stop_reason() {
+        if let Some(reason) = stop_reason(stop, folder) {
             return reason;
         }
         tokio::select! {
-            () = stop.cancelled() => return "stopped by Ctrl-C".to_owned(),
+            () = stop.cancelled() => {}
             () = sleep(STOP_LOOK) => {}
         }
     }
+}
+
+/// Returns the reason for a stop request, if there is one.
+fn stop_reason(stop: &CancellationToken, folder: &Folder) -> Option<String> {
+    folder.stop_reason().or_else(|| stop.is_cancelled().then(|| "stopped by Ctrl-C".to_owned()))
 }
 
 /// Returns the time since a moment, which is given in milliseconds since 1970.

@@ -3,6 +3,7 @@
 mod advice;
 mod amending;
 mod brakes;
+mod following;
 mod grouped;
 mod holds;
 mod identity;

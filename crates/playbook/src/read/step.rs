@@ -294,6 +294,7 @@ fn request(reader: &mut Reader, table: &mut Table<'_>, kind: &str) -> Option<Req
 fn action(reader: &mut Reader, table: &mut Table<'_>) -> Option<Request> {
     let field = table.take("action")?;
     let inputs = table.take("inputs").map(|field| reader.map(&field)).unwrap_or_default();
+    let follow = table.take("follow").and_then(|field| reader.boolean(&field)).unwrap_or(false);
     let text = reader.plain(&field)?;
     let parts: Vec<_> = text.split('.').collect();
     match parts.as_slice() {
@@ -301,6 +302,7 @@ fn action(reader: &mut Reader, table: &mut Table<'_>) -> Option<Request> {
             agent: (*agent).to_owned(),
             action: (*action).to_owned(),
             inputs,
+            follow,
         }),
         _ => {
             let example = text.replace(char::is_whitespace, ".");

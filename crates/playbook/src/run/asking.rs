@@ -43,6 +43,8 @@ pub(super) struct Asking {
     /// The successful nodes that already had the wanted state. The step is not undone there.
     unchanged: BTreeSet<Name>,
     pub(super) bad: BTreeMap<Name, String>,
+    /// The nodes whose latest answer was that Puppet is disabled.
+    disabled: BTreeSet<Name>,
     /// The nodes that may have executed the request before a crash, and are not asked again.
     pub(super) unknown: Vec<Name>,
 }
@@ -85,6 +87,7 @@ impl Asking {
             good: Vec::new(),
             unchanged: BTreeSet::new(),
             bad: BTreeMap::new(),
+            disabled: BTreeSet::new(),
             unknown: Vec::new(),
         }
     }
@@ -179,6 +182,7 @@ impl Asking {
             }
             State::Pausing { until } if until <= now => {
                 self.open = std::mem::take(&mut self.again).into_keys().collect();
+                self.disabled.clear();
                 self.id = next;
                 self.attempt += 1;
                 self.state = State::Sent { deadline: now.saturating_add(self.timeout) };
@@ -295,6 +299,7 @@ impl Run {
         let judged = answer.judged.clone();
         let judged = judged.unwrap_or_else(|| asking.judge(answer, &self.shown));
         self.board.answer(node, judged.failure.is_none());
+        asking.disabled.extend(answer.is_disabled.then(|| node.into()));
         asking.enter(node, judged);
     }
 
@@ -317,7 +322,8 @@ impl Run {
 
     /// Records the result of a request, and decides whether its list of steps continues.
     fn conclude(&mut self, asking: Asking, out: &mut Vec<Action>) {
-        let Asking { step, purpose, path, mut good, unchanged, bad, unknown, .. } = asking;
+        let Asking { step, purpose, path, mut good, unchanged, bad, disabled, unknown, .. } =
+            asking;
         let (total, request) = (asking.total, asking.request);
         out.push(Action::Tell(News::StepEnded {
             step: path.clone(),
@@ -346,7 +352,12 @@ impl Run {
             Purpose::Do => {
                 let own = step.on.is_some() || !on_nodes;
                 let failure = match self.rollout_around().filter(|_| !own) {
-                    Some(rolling) => rolling.count(bad.keys()),
+                    Some(rolling) => {
+                        let failure =
+                            rolling.count(bad.keys().filter(|it| !disabled.contains(*it)));
+                        self.has_passed_over_disabled_nodes |= !disabled.is_empty();
+                        failure
+                    }
                     None => (bad.len() > step.allow_failed.of(total)).then_some(reason),
                 };
                 let Some(Frame::List(list)) = self.stack.last_mut() else { return };

@@ -76,6 +76,10 @@ pub struct Answer {
     /// succeeded. The node counts as silent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_result: bool,
+    /// True if a followed Puppet run has not begun, because Puppet is disabled. The node has failed, but
+    /// does not count towards the `stop_at` of a rollout.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_disabled: bool,
 }
 
 /// The meaning of an answer for its step.
@@ -307,7 +311,7 @@ impl Answer {
     /// Returns true if a node refused to start what runs, to install what is installed and so on.
     /// Choria's agents report this as an error, although the node has the wanted state.
     fn is_already_so(&self, request: &Request) -> bool {
-        let Request::Action { agent, action, inputs } = request else { return false };
+        let Request::Action { agent, action, inputs, .. } = request else { return false };
         let output = |name: &str| self.data.get(name).and_then(Value::as_str);
         let is_absent = |ensure| matches!(ensure, "absent" | "purged");
         let is_so = match (agent.as_str(), action.as_str()) {

@@ -355,12 +355,16 @@ impl Running {
         let driven = driver.drive(session.client, screen, first(taken)).await;
         let mut job = std::mem::take(&mut session.client.job);
         screen.finish();
+        let has_disabled_nodes = driver.run().has_passed_over_disabled_nodes();
         drop(driver);
         let outcome = driven.map_err(failed)?;
         let mut report = report(&folder, &begun, &playbook)?;
         finish::add_results(&mut job, &playbook, &mut report, &folder.store(), session.console);
         let result =
             super::show::conclude(&report, &folder, &outcome, screen.format(), session.console);
+        // These nodes have not stopped the rollout, but they still lack the change.
+        let result =
+            result.map(|verdict| if has_disabled_nodes { Verdict::Partial } else { verdict });
         let ended = Ended { report: &report, omitted: folder.omitted()?, result };
         finish::conclude(job, ended, session)
     }

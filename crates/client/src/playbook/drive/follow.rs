@@ -102,7 +102,7 @@ impl Driver {
 
     /// Handles an answer only while its request is open. Later answers are not written to the
     /// journal.
-    fn enter(
+    pub(super) fn enter(
         &mut self,
         ask: AskId,
         node: &Identity,

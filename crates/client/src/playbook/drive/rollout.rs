@@ -1,0 +1,153 @@
+//! Runs an action step with `follow: true`, by the same rule as `req --wait`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use antiphon_playbook::{Answer, Asked};
+use antiphon_wire::Identity;
+use serde_json::{Map, Value};
+
+use super::{DriveError, Driver, STOP_LOOK, Watcher};
+use crate::client::{Client, ExchangeError};
+use crate::ddl::AgentDdl;
+use crate::playbook::collective::by_collective;
+use crate::rollout::{
+    self, Change, FollowedWork, Requests, ResultKind, RunLimits, Settings, Window, WorkResult,
+    missing_logs_warning,
+};
+
+/// The time before the step's timeout at which the remaining nodes get their results. At the timeout itself,
+/// the state machine would only know that they have not answered.
+const LAST_MOMENT: Duration = Duration::from_millis(300);
+
+/// The action of a step, with its checked inputs.
+pub(super) struct FollowedAction<'a> {
+    pub(super) ddl: &'a AgentDdl,
+    pub(super) action: &'a str,
+    pub(super) work: FollowedWork,
+    pub(super) inputs: Map<String, Value>,
+}
+
+impl Driver {
+    /// Starts the work on all nodes of a request, and answers for each when its work has ended.
+    pub(super) async fn follow_action(
+        &mut self,
+        asked: &Asked,
+        followed: FollowedAction<'_>,
+        client: &mut Client,
+        watcher: &mut dyn Watcher,
+    ) -> Result<(), DriveError> {
+        let main = client.config.main_collective.clone();
+        let groups = by_collective(&asked.nodes, &self.begun.collectives, &main);
+        let collectives: BTreeMap<_, _> = groups
+            .map_err(ExchangeError::from)?
+            .into_iter()
+            .flat_map(|(collective, nodes)| {
+                nodes.into_iter().map(move |it| (it, collective.clone()))
+            })
+            .collect();
+        let (agent, action) = (followed.ddl.metadata.name.as_str(), followed.action);
+        let requests = Requests { agent, action, collective: &main, collectives: &collectives };
+        let settings = followed.settings(asked.timeout, client);
+        let window = Window::new(settings, collectives.keys().cloned().collect());
+        let mut rollout = rollout::Driver::new(window, Vec::new(), requests);
+
+        let until = self.next_deadline();
+        let mut next_look = self.now();
+        // Neither `undo` nor the next batch may begin while a silent node may still be running Puppet.
+        let is_open = |rollout: &rollout::Driver<'_>| {
+            !rollout.is_over() || (rollout.window.has_nodes_at_work() && !rollout.has_failed())
+        };
+        while is_open(&rollout) && tokio::time::Instant::now() + LAST_MOMENT < until {
+            if next_look <= self.now() {
+                next_look = self.now() + STOP_LOOK;
+                if self.look_for_stop(watcher)? {
+                    rollout.window.close();
+                }
+            }
+            let step = rollout.step(client).await;
+            step.warnings.iter().for_each(|warning| self.warn(warning, watcher));
+            for (node, change) in &step.changes {
+                // An unknown result may still be replaced, as long as other nodes are followed.
+                if let Change::Result(result) = change
+                    && !result.kind.is_open()
+                {
+                    self.enter(asked.id, node, answer(result), watcher)?;
+                }
+            }
+        }
+        let end = rollout.close(client).await;
+        if let Some(warning) = missing_logs_warning(end.window.results()) {
+            self.warn(&format!("{}: {warning}", asked.step), watcher);
+        }
+        // The run is interrupted, so that `resume` asks the user about the nodes without a result.
+        if let Some(error) = end.error {
+            return Err(error.into());
+        }
+        let reason =
+            if self.is_stopping { "the playbook was stopped" } else { "busy with another run" };
+        for (node, answer) in last_answers(&end.window, reason) {
+            self.enter(asked.id, node, answer, watcher)?;
+        }
+        Ok(())
+    }
+
+    /// Passes a new stop request to the state machine. Returns true if there was one.
+    fn look_for_stop(&mut self, watcher: &mut dyn Watcher) -> Result<bool, DriveError> {
+        let reason = super::stop_reason(&self.stop, &self.folder).filter(|_| !self.is_stopping);
+        let Some(reason) = reason else { return Ok(false) };
+        let event = self.stop(reason, watcher);
+        self.handle(event, watcher)?;
+        Ok(true)
+    }
+}
+
+impl FollowedAction<'_> {
+    fn settings(&self, step_timeout: Duration, client: &Client) -> Settings {
+        let reply_timeout = match self.work {
+            FollowedWork::PuppetRun => self.ddl.timeout() + client.config.discovery_timeout,
+            FollowedWork::ShellCommand => step_timeout,
+        };
+        Settings {
+            work: self.work,
+            inputs: self.inputs.clone(),
+            batches: None,
+            stop_at: None,
+            reply_timeout,
+            limits: RunLimits { end: step_timeout, ..RunLimits::default() },
+            is_strict: client.is_strict,
+        }
+    }
+}
+
+/// Returns the answers for the nodes that have no final result. `reason` is why some have not started.
+fn last_answers<'w>(window: &'w Window, reason: &str) -> Vec<(&'w Identity, Answer)> {
+    let open = window.results().filter(|(_, result)| result.kind.is_open());
+    let message = format!("not run: {reason}");
+    let not_run = Answer { status: 1, message, ..Answer::default() };
+    let open = open.map(|(node, result)| (node, answer(&result)));
+    open.chain(window.waiting().map(|node| (node, not_run.clone()))).collect()
+}
+
+/// Returns a result as steps see it. A node whose run may be in progress lacks a result, so that `retry`
+/// starts it again only with `silent: true`.
+fn answer(result: &WorkResult) -> Answer {
+    let message = match result.kind {
+        ResultKind::Disabled | ResultKind::NotRun => format!("not run: {}", result.message),
+        ResultKind::Changed
+        | ResultKind::Unchanged
+        | ResultKind::Pending
+        | ResultKind::Succeeded
+        | ResultKind::Failed
+        | ResultKind::Unknown
+        | ResultKind::Running => result.message.clone(),
+    };
+    Answer {
+        status: result.status().0,
+        message,
+        data: Value::Object(result.data()),
+        lacks_result: result.kind.is_open(),
+        is_disabled: result.kind == ResultKind::Disabled,
+        ..Answer::default()
+    }
+}
