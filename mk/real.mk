@@ -71,6 +71,9 @@ soak-vault: program ## test: Renew certificates from a real Vault for 15 minutes
 	$(WITH_NATS) && VAULT="$$(.ci/vault)" && export VAULT \
 	  && $(CARGO_TEST) --workspace --test vault -- --ignored --nocapture lasting:: --test-threads 3
 
+test-puppet-rollout: program ## test: Roll out a broken change and its repair with a real Puppet Server, which it installs from Debian (root)
+	$(WITH_NATS) && .ci/debian-packages ip openssl puppet && .ci/puppetserver && tests/puppet/rollout "$(PROGRAM)"
+
 # It installs PuppetDB with 150 packages.
 test-puppetdb: program ## test: Test `antiphon find` with a real PuppetDB, which it installs from Debian (root)
 	.ci/puppetdb && tests/puppetdb/run "$(PROGRAM)"

@@ -94,6 +94,7 @@ GATE = [
     Step("test-image", Kind.NEEDS_QUIET, MACHINES, FABRIC, packs=True),
     # A JVM and a browser keep the cores busy, and their first runs install many packages.
     Step("test-puppetdb", Kind.NEEDS_QUIET, {Area.PUPPETDB}, (PACKAGE_PROGRAM,), packs=True),
+    Step("test-puppet-rollout", Kind.NEEDS_QUIET, MACHINES | {Area.PUPPET}, FABRIC, packs=True),
     Step("test-console", Kind.NEEDS_QUIET, {Area.CONSOLE, Area.HARNESS}, RUST_FABRIC, packs=True),
     Step("test-package", Kind.WAITS, MACHINES, FABRIC, packs=True),
     Step("test-puppet", Kind.WAITS, MACHINES | {Area.PUPPET}, FABRIC, packs=True),
