@@ -150,8 +150,11 @@ async fn run_once(call: &Call, puppet: &Arc<Puppet>, node: &Node) -> Result<Valu
     // Clients take a run that ends after this time for theirs. Locating Puppet's files can take
     // seconds, in which an earlier run may have ended, so the clock is read only now.
     let now = node.clock.unix_seconds();
-    puppet.run_once(&arguments(&call.data, node.config.agents.puppet_splay), now)?;
-    Ok(json!({ "summary": "Started a Puppet run in the background", "initiated_at": now }))
+    let options = arguments(&call.data, node.config.agents.puppet_splay);
+    puppet.run_once(&options, now)?;
+    // As with Choria's agent, the options tell a client how long the run may be delayed.
+    let summary = format!("Started a Puppet run in the background with {}", options.join(" "));
+    Ok(json!({ "summary": summary, "initiated_at": now }))
 }
 
 /// Returns the options for `puppet agent` that the caller chose. Each is a single argument, so that

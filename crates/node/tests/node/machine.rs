@@ -86,6 +86,7 @@ async fn puppet_is_disabled_enabled_and_run() {
     assert_eq!(enabled["data"]["enabled"], true);
     let run = machine.call("puppet", "runonce", json!({"noop": true, "tags": "ntp,ssh"})).await;
     assert_eq!(run["statuscode"], 0, "{run}");
+    assert!(run["data"]["summary"].as_str().unwrap().ends_with(" --splaylimit=30"), "{run}");
     let arguments = machine.server.file("programs/arguments");
     harness::wait_for("a Puppet run", || arguments.exists()).await;
     let arguments = std::fs::read_to_string(arguments).unwrap();
