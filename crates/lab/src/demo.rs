@@ -1,20 +1,27 @@
-//! The demonstration: a question to the fleet, a job that misses a region and is finished later, a
-//! detour, and a killed gateway, in less than a minute.
+//! The demonstration: a question to the fleet, a Puppet rollout that fails and is repaired, a job
+//! that misses a region and is finished later, a detour, and a killed gateway, in less than a minute.
 //!
 //! The commands of clients and operators run as separate processes. Each is printed as it is run,
 //! with its own output.
 
+mod rollout;
 mod shell;
 mod story;
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     process::ExitStatus,
     sync::Arc,
 };
 
+use serde_json::Value;
+
 use self::shell::Shell;
-use crate::{Lab, Options, ReadyCheck, Relayed, UpError, progress::Terminal, wait};
+use crate::{
+    Lab, Nodes, Options, ReadyCheck, Relayed, UpError, node_config::NodeFiles, progress::Terminal,
+    wait,
+};
 
 /// Number of nodes in each region.
 const NODES: usize = 10;
@@ -107,6 +114,34 @@ struct Stage {
     shell: Shell,
     /// The title of the current step.
     step: &'static str,
+}
+
+impl Stage {
+    fn begin(&mut self, title: &'static str) {
+        self.step = title;
+        say(&format!("\n\n== {title}"));
+    }
+
+    /// Returns the nodes whose audit logs show an action, with the number of calls.
+    fn calls(&self, action: &str) -> BTreeMap<String, usize> {
+        let is_action = |line: &&str| {
+            let call = serde_json::from_str::<Value>(line).unwrap_or_default();
+            call.get("action").is_some_and(|called| called == action)
+        };
+        let mut calls = BTreeMap::new();
+        for region in self.lab.regions() {
+            let folder = self.lab.dir().join(region.name());
+            for node in region.nodes().iter().flat_map(Nodes::identities) {
+                // A node that has run no call has no log.
+                let log = std::fs::read_to_string(NodeFiles::of(&folder, node).audit);
+                let times = log.unwrap_or_default().lines().filter(is_action).count();
+                if times > 0 {
+                    calls.insert(node.clone(), times);
+                }
+            }
+        }
+        calls
+    }
 }
 
 #[allow(clippy::print_stdout, reason = "the demonstration prints its results")]

@@ -11,6 +11,8 @@ use crate::{config_file::table, names};
 
 /// The folder with the files of the nodes, in that of their region.
 pub(crate) const FOLDER: &str = "nodes";
+/// The file in a region's folder that makes its nodes' Puppet runs fail, with the error in it.
+pub(crate) const PUPPET_ERROR: &str = "puppet-error";
 /// The roles that nodes have in their facts, assigned in turn.
 const ROLES: [&str; 3] = ["web", "db", "cache"];
 

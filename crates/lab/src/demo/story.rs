@@ -1,11 +1,11 @@
 //! The steps of the demonstration, in order.
 
-use std::{collections::BTreeSet, fs, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use serde_json::Value;
 
-use super::{DemoError, HOME, NODES, Stage, say, shell::node_of};
-use crate::{Nodes, UpError, names, node_config::NodeFiles, relay::Relay, wait};
+use super::{DemoError, HOME, NODES, Stage, rollout, say, shell::node_of};
+use crate::{Nodes, UpError, names, relay::Relay, wait};
 
 /// The question of the README.
 const QUESTION: &str = "req package status package=openssl --group";
@@ -26,6 +26,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(super) async fn tell(stage: &mut Stage) -> Result<(), DemoError> {
     introduce(stage).await?;
+    let advice = rollout::fail(stage).await?;
+    rollout::finish(stage, &advice).await?;
     miss(stage).await?;
     finish(stage).await?;
     detour(stage).await?;
@@ -35,13 +37,8 @@ pub(super) async fn tell(stage: &mut Stage) -> Result<(), DemoError> {
     Ok(())
 }
 
-fn begin(stage: &mut Stage, title: &'static str) {
-    stage.step = title;
-    say(&format!("\n\n== {title}"));
-}
-
 async fn introduce(stage: &mut Stage) -> Result<(), DemoError> {
-    begin(stage, "Three data centres, one Choria client");
+    stage.begin("Three data centres, one Choria client");
     say("Choria runs commands on servers, its nodes. The regions eu, us and ap each have");
     say("their own broker and ten simulated nodes. Two Antiphon gateways in each region");
     say("join them. Your client knows only the broker in eu, and reaches all 30 nodes.");
@@ -81,7 +78,7 @@ async fn upgrade_most_nodes(stage: &Stage) -> Result<usize, DemoError> {
 }
 
 async fn miss(stage: &mut Stage) -> Result<(), DemoError> {
-    begin(stage, "Region us is cut off, and one node in eu is down");
+    stage.begin("Region us is cut off, and one node in eu is down");
     say("You disable Puppet everywhere, as a job named freeze-0107.");
     lines_to_far(stage).for_each(Relay::cut);
     let node = last_node(stage).process_mut();
@@ -110,7 +107,7 @@ async fn miss(stage: &mut Stage) -> Result<(), DemoError> {
 }
 
 async fn finish(stage: &mut Stage) -> Result<(), DemoError> {
-    begin(stage, "Both are back, and the same command finishes the job");
+    stage.begin("Both are back, and the same command finishes the job");
     lines_to_far(stage).for_each(Relay::restore);
     last_node(stage).start().await.map_err(UpError::from)?;
     until_hops(stage, "region us is not reached again", |hops| !hops.is_empty()).await?;
@@ -126,7 +123,7 @@ async fn finish(stage: &mut Stage) -> Result<(), DemoError> {
 }
 
 async fn detour(stage: &mut Stage) -> Result<(), DemoError> {
-    begin(stage, "Only the connection between eu and us fails: messages take a detour");
+    stage.begin("Only the connection between eu and us fails: messages take a detour");
     stage.lab.link_relays(HOME, FAR).into_iter().for_each(Relay::cut);
     until_hops(stage, "no other route to us was found", |hops| {
         !hops.is_empty() && hops.iter().all(|hop| hop.starts_with(THIRD))
@@ -139,7 +136,7 @@ async fn detour(stage: &mut Stage) -> Result<(), DemoError> {
 }
 
 async fn kill_gateway(stage: &mut Stage) -> Result<(), DemoError> {
-    begin(stage, "Gateway us-1 is killed as well (kill -9)");
+    stage.begin("Gateway us-1 is killed as well (kill -9)");
     stage.lab.gateway_mut("us-1").expect("the region has two gateways").process_mut().kill();
     until(stage, "gateways --region us", "us-1 still has a route", |document| {
         let gateways = document.get("gateways").and_then(Value::as_array).into_iter().flatten();
@@ -166,24 +163,11 @@ async fn ping(stage: &Stage) -> Result<(), DemoError> {
 /// Fails unless the nodes' audit logs show that `expected` nodes have run the job's action, and none
 /// of them twice.
 fn check_acted_once(stage: &Stage, expected: usize) -> Result<(), DemoError> {
-    let is_action = |line: &&str| {
-        let call = serde_json::from_str::<Value>(line).unwrap_or_default();
-        call.get("action").is_some_and(|action| action == "disable")
-    };
-    let mut acted = 0;
-    for region in stage.lab.regions() {
-        let folder = stage.lab.dir().join(region.name());
-        for node in region.nodes().iter().flat_map(Nodes::identities) {
-            // A node that has run no call has no log.
-            let log = fs::read_to_string(NodeFiles::of(&folder, node).audit).unwrap_or_default();
-            match log.lines().filter(is_action).count() {
-                times @ 2.. => {
-                    return Err(DemoError::Failed(format!("{node} has acted {times} times")));
-                }
-                times => acted += times,
-            }
-        }
+    let calls = stage.calls("disable");
+    if let Some((node, times)) = calls.iter().find(|(_, times)| **times > 1) {
+        return Err(DemoError::Failed(format!("{node} has acted {times} times")));
     }
+    let acted = calls.len();
     if acted == expected {
         return Ok(());
     }
