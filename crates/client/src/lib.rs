@@ -14,7 +14,6 @@ mod connection;
 mod console;
 pub mod ddl;
 pub mod discovery;
-mod effect;
 mod environment;
 mod error;
 mod fabric;

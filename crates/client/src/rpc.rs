@@ -1,6 +1,7 @@
 //! Runs an action on nodes and collects their replies.
 
 mod gathered;
+mod reversal;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,11 +11,11 @@ use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 
 pub(crate) use self::gathered::Gathered;
+use self::reversal::is_already_reversed;
 use crate::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
 use crate::connection::ConnectionError;
 use crate::ddl::AgentDdl;
 use crate::discovery::Continue;
-use crate::effect::is_already_reversed;
 use crate::error::one_line;
 use crate::job::{NodeResult, State};
 use crate::reach::{Guess, RouteWatch, RuleWatch};

@@ -16,7 +16,7 @@ use super::{
     Access, Content, Definition, Folder, Inputs, Job, JobError, JobName, Kind, Selection, date,
     millis, now_ms,
 };
-use crate::effect::only_reads;
+use crate::ddl::changes_nothing;
 use crate::environment::Environment;
 use crate::request::new_request_id;
 
@@ -95,7 +95,7 @@ impl Work {
     /// Returns true unless an [`action`](Self::action) is known to change nothing.
     pub(crate) fn may_change(action: &str) -> bool {
         let request = action.strip_prefix("req ").and_then(|request| request.split_once(' '));
-        !request.is_some_and(|(agent, action)| only_reads(agent, action))
+        !request.is_some_and(|(agent, action)| changes_nothing(agent, action))
     }
 }
 

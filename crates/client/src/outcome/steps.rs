@@ -157,7 +157,7 @@ fn for_other_asked_nodes(name: &str, progress: &Progress) -> Vec<String> {
     }
     if has_task {
         lines
-            .push(format!("To continue without the results of running tasks: {dismiss} --running"));
+            .push(format!("To continue without the results of the running nodes: {dismiss} --running"));
     }
     lines
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::describe::told;
 use super::store::{Begun, Omitted};
-use crate::effect::only_reads;
+use crate::ddl::changes_nothing;
 use crate::job::date;
 
 /// The schema of the JSON document.
@@ -254,7 +254,7 @@ impl Requested {
     fn changed_no_node(&self) -> bool {
         let action = self.request.split(' ').next().and_then(|name| name.split_once('.'));
         let mut answers = self.nodes.iter().filter(|(node, _)| &***node != HERE);
-        action.is_some_and(|(agent, action)| only_reads(agent, action))
+        action.is_some_and(|(agent, action)| changes_nothing(agent, action))
             || answers.all(|(_, answer)| action.is_some() && answer.is_already_so())
     }
 }

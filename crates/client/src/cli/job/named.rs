@@ -51,7 +51,7 @@ fn greeting(job: &Job, name: &JobName) -> Option<String> {
     if job.kind() == (Kind::Named { is_new: true }) {
         let (expiry, account) = (date(definition.expires_ms()), &definition.user.account);
         return Some(format!(
-            "Created job {name}, which expires at {expiry}. Rerun it only as {account} on this machine, or nodes will repeat the action."
+            "Created job {name}, which expires at {expiry}. Rerun it only from the account {account} on this machine, or nodes will repeat the action."
         ));
     }
     let age = human::span(Duration::from_millis(now_ms().saturating_sub(definition.begun_ms)));

@@ -65,7 +65,11 @@ async fn refusal_leads_to_the_file_and_not_to_another_name() {
     let (site, _) = Site::of_machines(&NODES).await;
     let line = format!("req puppet disable --nodes {}", site.write("list", "a\nb\n"));
     let named = format!("{line} --job x");
-    assert_ends(&site.run(&named, &[]).await, 0, "Rerun it only as root on this machine");
+    assert_ends(
+        &site.run(&named, &[]).await,
+        0,
+        "Rerun it only from the account root on this machine",
+    );
     site.write("list", "a\nb\nc\n");
 
     let refused = site.run(&named, &[]).await;
