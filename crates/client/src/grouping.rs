@@ -110,17 +110,20 @@ pub(crate) struct Members<'a> {
 impl<'a> Census<'a> {
     /// Adds a successful reply.
     pub(crate) fn add_reply(&mut self, node: Node<'a>, data: &'a Data) {
-        self.enter_reply(node, Entry::Reply(data));
+        self.enter(node, Entry::Reply(data));
     }
 
     /// Adds a reply that is not grouped by its values, such as a failure.
     pub(crate) fn add_other_reply(&mut self, node: Node<'a>, status: Status<'a>) {
-        self.enter_reply(node, Entry::Other(status));
+        self.enter(node, Entry::Other(status));
     }
 
-    fn enter_reply(&mut self, node: Node<'a>, entry: Entry<'a>) {
-        let earlier = self.positions.get(&node).and_then(|at| self.entries.get_mut(*at));
-        let Some((_, earlier)) = earlier else { return self.push(node, entry) };
+    fn enter(&mut self, node: Node<'a>, entry: Entry<'a>) {
+        let position = *self.positions.entry(node).or_insert(self.entries.len());
+        let Some((_, earlier)) = self.entries.get_mut(position) else {
+            self.names.insert(node.name);
+            return self.entries.push((node, entry));
+        };
         self.repeated.insert(node.name);
         if entry.importance() > earlier.importance() {
             *earlier = entry;
@@ -136,7 +139,7 @@ impl<'a> Census<'a> {
                 .any(|same| self.positions.contains_key(same)),
         };
         if !is_counted {
-            self.push(node, Entry::Other(status));
+            self.enter(node, Entry::Other(status));
         }
     }
 
@@ -148,12 +151,6 @@ impl<'a> Census<'a> {
     /// Returns true if a node of this name has been added, in any region.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.names.contains(name)
-    }
-
-    fn push(&mut self, node: Node<'a>, entry: Entry<'a>) {
-        self.positions.insert(node, self.entries.len());
-        self.names.insert(node.name);
-        self.entries.push((node, entry));
     }
 
     /// Adds nodes that a region has only counted.

@@ -34,7 +34,9 @@ impl LastRun {
         let result = if counter("lastrun") == Some(0) {
             RunResult::Failed("Puppet has never run".to_owned())
         } else if data.get("summary").is_some_and(Value::is_object) {
-            let after = summary.began_at().unwrap_or(0).saturating_sub(1);
+            let has_log = data.get("logs").is_some_and(Value::is_array);
+            let began = if has_log { summary.began_at() } else { None };
+            let after = began.unwrap_or(0).saturating_sub(1);
             summary.judge(ExpectedRun { node, after, environment: None }).result
         } else if counter("failed_resources") > Some(0) {
             // Without Puppet's own summary, the rule would take every run for one without a catalog.
