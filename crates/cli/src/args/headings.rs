@@ -9,14 +9,13 @@ use clap::{Arg, Command};
 const COMMANDS: [&str; 7] = ["ping", "find", "req", "facts", "tasks", "playbook", "jobs"];
 
 /// The common options by their long names, each with a help text that fits one line.
-const COMMON: [(&str, &str); 9] = [
+const COMMON: [(&str, &str); 8] = [
     ("job", "Run once per node; rerun until it exits with 0"),
     ("wc", "Only nodes with this class"),
     ("wf", "Only nodes with this fact: name=value"),
     ("wi", "Only nodes with this name; can be a /regex/"),
     ("federations", "Only these regions"),
     ("batch", "Send the request to this many nodes at a time"),
-    ("wait", "Wait until Puppet or the command has succeeded"),
     ("group", "Group the replies by value and by region"),
     ("json", "Print JSON"),
 ];
@@ -28,6 +27,7 @@ const HEADINGS: [(&str, &[&str]); 8] = [
     (
         "Running",
         &[
+            "wait",
             "limit",
             "limit-seed",
             "batch-sleep",

@@ -164,7 +164,8 @@ async fn conflicting_inputs_get_a_warning_at_a_terminal() {
 
     let warning =
         "warning: input \"tags\" is given more than once; only its last value, \"b\", is sent\n";
-    assert_eq!(at_terminal.err, warning);
+    let note = "note: Puppet was only started. With --wait, you would see where it fails\n";
+    assert_eq!(at_terminal.err, format!("{warning}{note}"));
     assert_eq!(last_data(&log), json!({"tags": "b", "noop": true}));
     assert_eq!(run(&mut client, line).await.err, "");
 }
