@@ -6,9 +6,9 @@ use std::{fs, io, path::PathBuf};
 use super::{DemoError, Stage, say};
 use crate::node_config::PUPPET_ERROR;
 
-const ROLLOUT: &str = "req puppet runonce -C roles::web --wait --batch 3 --stop-at 0 --job deploy";
+const ROLLOUT: &str = "req puppet runonce -C roles::web --wait --batch 5 --stop-at 0 --job deploy";
 /// The number of nodes that run Puppet at a time.
-const BATCH: usize = 3;
+const BATCH: usize = 5;
 /// The number of nodes with the class `roles::web`.
 const WEB_SERVERS: usize = 9;
 /// The error with which the deployed code fails to compile.
@@ -21,7 +21,7 @@ const STOPPED: i32 = 2;
 /// Shows the rollout of broken code, and returns the command that it advises.
 pub(super) async fn fail(stage: &mut Stage) -> Result<String, DemoError> {
     stage.begin("New Puppet code has a typo, and the rollout stops");
-    say("You run Puppet on the nine web servers, three at a time, and allow no failure.");
+    say("You run Puppet on the nine web servers, five at a time, and allow no failure.");
     change_code(stage, |file| fs::write(file, ERROR))?;
     let output = stage.shell.show(ROLLOUT, STOPPED).await?;
     let printed = |text: &str| {
@@ -31,8 +31,8 @@ pub(super) async fn fail(stage: &mut Stage) -> Result<String, DemoError> {
     printed(ERROR)?;
     let advice = printed(RETRY)?.to_owned();
     check_runs(stage, &[1; BATCH])?;
-    say("\n-> Exit code 2: Antiphon followed the first three runs to their end, and shows");
-    say("   Puppet's error. The other six nodes were not started.");
+    say("\n-> Exit code 2: Antiphon followed the first five runs to their end, and shows");
+    say("   Puppet's error. The other four nodes were not started.");
     Ok(advice)
 }
 
@@ -42,7 +42,7 @@ pub(super) async fn finish(stage: &mut Stage, advice: &str) -> Result<(), DemoEr
     stage.shell.show(advice, 0).await?;
     stage.shell.show(ROLLOUT, 0).await?;
     check_runs(stage, &[&[1; WEB_SERVERS - BATCH][..], &[2; BATCH]].concat())?;
-    say("\n-> Exit code 0: Puppet has succeeded on all nine. Only the three nodes that had");
+    say("\n-> Exit code 0: Puppet has succeeded on all nine. Only the five nodes that had");
     say("   failed ran it twice.");
     Ok(())
 }
