@@ -7,8 +7,9 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use crate::{Action, Asked, Event, Outcome, Playbook, Run, Setup};
+use crate::{Action, AskId, Asked, Event, Name, Outcome, Playbook, Run, Setup};
 
 /// One line of a journal.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -24,6 +25,16 @@ pub enum Record {
     },
     /// A request that the driver is about to send, without secrets.
     Asked(Asked),
+    /// The start of a followed Puppet run on a node, by which the driver finds that run again after a
+    /// crash. A later record for the same request and node replaces it. The run itself ignores it.
+    Started {
+        /// The request.
+        ask: AskId,
+        /// The node.
+        node: Name,
+        /// The driver's description of the start.
+        start: Value,
+    },
 }
 
 /// The reason why a journal cannot be replayed.
@@ -140,6 +151,7 @@ pub fn replay(
                 }
                 *published = true;
             }
+            Record::Started { .. } => {}
         }
     }
     let (at, published, actions) = replayed;

@@ -68,6 +68,16 @@ impl Request {
         matches!(self, Self::Action { .. } | Self::Task { .. })
     }
 
+    /// Returns true for work that takes minutes, and that a resumed run can find again on its nodes instead
+    /// of repeating it: a task, or a followed Puppet run.
+    pub(crate) fn outlasts_its_reply(&self) -> bool {
+        match self {
+            Self::Task { .. } => true,
+            Self::Action { agent, follow, .. } => *follow && agent == "puppet",
+            Self::Command { .. } | Self::Webhook { .. } => false,
+        }
+    }
+
     /// Returns the names of the inputs that contain secrets. `masked` is the same request with masked
     /// secrets.
     pub fn secret_inputs(&self, masked: &Self) -> BTreeSet<String> {

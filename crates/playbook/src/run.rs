@@ -369,7 +369,7 @@ impl Run {
         const WEBHOOK: Duration = Duration::from_secs(30);
         const ACTION: Duration = Duration::from_secs(60);
         step.timeout.unwrap_or_else(|| match request {
-            Request::Action { agent, follow: true, .. } if agent == "puppet" => TASK,
+            Request::Action { .. } if request.outlasts_its_reply() => TASK,
             Request::Action { agent, .. } => {
                 self.setup.timeouts.get(agent).copied().unwrap_or(ACTION)
             }

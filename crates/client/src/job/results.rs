@@ -110,8 +110,7 @@ impl Job {
                 .push(Record::Task(Label { text: id.to_string(), nodes: Names(nodes.to_vec()) }));
         }
         if matches!(self.acting, Acting::Followed(_)) {
-            let start = Start { sent_ms: now_ms(), acceptance: None };
-            records.push(Record::Started { start, nodes: Names(nodes.to_vec()) });
+            records.push(Record::Started { start: Start::now(), nodes: Names(nodes.to_vec()) });
         }
         self.write(records)
     }

@@ -41,6 +41,13 @@ pub(crate) struct Acceptance {
     pub(crate) has_appeared: bool,
 }
 
+impl Start {
+    /// Returns the start for a request that is about to be sent.
+    pub(crate) fn now() -> Self {
+        Self { sent_ms: super::now_ms(), acceptance: None }
+    }
+}
+
 /// Returns one record for each start that these nodes have.
 pub(super) fn records(starts: &BTreeMap<Identity, Start>) -> impl Iterator<Item = Record> {
     let mut by_start = BTreeMap::<_, Vec<_>>::new();

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 pub use error::DriveError;
 pub use watcher::{Question, Watcher};
 
-use self::rollout::FollowedAction;
+use self::rollout::{FollowedAction, JournaledStarts};
 use super::check::data;
 use super::collective::by_collective;
 use super::local;
@@ -51,6 +51,8 @@ pub struct Driver {
     is_stopping: bool,
     /// The actions that the state machine has returned, and that have not begun.
     actions: VecDeque<Action>,
+    /// The Puppet runs that an earlier process has started for the last followed request.
+    earlier_starts: JournaledStarts,
 }
 
 impl Driver {
@@ -86,6 +88,7 @@ impl Driver {
             stop,
             is_stopping: false,
             actions: VecDeque::new(),
+            earlier_starts: JournaledStarts::read(records),
         };
         Ok((driver, taken))
     }

@@ -293,6 +293,7 @@ fn requests(begun: &Begun, records: &[Record]) -> Vec<Requested> {
                 answered.data = answer.data.clone();
             }
             Record::Event { at, .. } => now = *at,
+            Record::Started { .. } => {}
         }
     }
     requests

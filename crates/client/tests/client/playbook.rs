@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use antiphon_client::playbook::{
-    Begun, Decision, Driver, Event, Fleet, Folder, News, Playbook, Question, Report, Run, Secrets,
-    Setup, State, Store, Taken, Watcher, Way, check_tasks, page,
+    Begun, Decision, Driver, Event, Fleet, Folder, News, Outcome, Playbook, Question, Report, Run,
+    Secrets, Setup, State, Store, Taken, Watcher, Way, check_tasks, page,
 };
 use antiphon_client::tasks::{Modules, Source};
 use antiphon_client::{Client, Environment};
@@ -128,6 +128,14 @@ impl Stage {
         let begun = self.folder.begun().unwrap();
         let (stop, inputs) = (CancellationToken::new(), self.inputs.clone());
         Driver::new(self.playbook.clone(), self.folder.clone(), begun, inputs, stop).unwrap()
+    }
+
+    /// Starts the run or resumes it, without a decision about nodes that may have run a step.
+    pub(crate) async fn continue_run(&self, client: &mut Client) -> Outcome {
+        let (mut driver, Taken { is_new, published }) = self.take();
+        let first =
+            if is_new { Event::Started } else { Event::Resumed { published, decision: None } };
+        driver.drive(client, &mut Notes::default(), [first]).await.unwrap()
     }
 
     pub(crate) fn report(&self) -> Report {

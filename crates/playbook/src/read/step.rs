@@ -194,6 +194,10 @@ fn tries(reader: &mut Reader, table: &mut Table<'_>, step: &mut Step, place: Pla
         if matches!(step.work, Work::Request(Request::Task { .. })) {
             let message = "not needed for a task, because a node never runs the same task twice";
             reader.problem(&field, message.to_owned());
+        } else if matches!(&step.work, Work::Request(request) if request.outlasts_its_reply()) {
+            let message =
+                "not needed with follow, because resume fetches the results of Puppet's runs";
+            reader.problem(&field, message.to_owned());
         }
     }
 }

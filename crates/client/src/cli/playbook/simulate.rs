@@ -259,7 +259,7 @@ fn row(seed: u64, simulated: &Simulated, fleet: &Fleet) -> Row {
     });
     let is_for_nodes = |record: &Record| match record {
         Record::Asked(asked) => asked.request.is_for_nodes(),
-        Record::Event { .. } => false,
+        Record::Event { .. } | Record::Started { .. } => false,
     };
     Row {
         seed,

@@ -1,19 +1,25 @@
 //! Runs an action step with `follow: true`, by the same rule as `req --wait`.
+//!
+//! The journal gets each node's start before the request is sent, and again with the node's own time. After a
+//! crash, the state machine repeats the request with the same id. Nodes that have a start for that id are
+//! then only followed, and never started again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antiphon_playbook::{Answer, Asked};
+use antiphon_playbook::journal::Record;
+use antiphon_playbook::{Answer, AskId, Asked, Name};
 use antiphon_wire::Identity;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::{DriveError, Driver, STOP_LOOK, Watcher};
 use crate::client::{Client, ExchangeError};
 use crate::ddl::AgentDdl;
+use crate::job::Start;
 use crate::playbook::collective::by_collective;
 use crate::rollout::{
-    self, Change, FollowedWork, Requests, ResultKind, RunLimits, Settings, Window, WorkResult,
-    missing_logs_warning,
+    self, Change, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, Window,
+    WorkResult, missing_logs_warning,
 };
 
 /// The time before the step's timeout at which the remaining nodes get their results. At the timeout itself,
@@ -26,6 +32,33 @@ pub(super) struct FollowedAction<'a> {
     pub(super) action: &'a str,
     pub(super) work: FollowedWork,
     pub(super) inputs: Map<String, Value>,
+}
+
+/// The starts that the journal has for its last followed request. Limit: the nodes of that request.
+#[derive(Default)]
+pub(super) struct JournaledStarts {
+    ask: Option<AskId>,
+    starts: BTreeMap<Name, Value>,
+}
+
+impl JournaledStarts {
+    pub(super) fn read(records: Vec<Record>) -> Self {
+        let mut last = Self::default();
+        for record in records {
+            let Record::Started { ask, node, start } = record else { continue };
+            if last.ask.replace(ask) != Some(ask) {
+                last.starts.clear();
+            }
+            last.starts.insert(node, start);
+        }
+        last
+    }
+
+    /// Returns the start of a node. One that cannot be read still shows that the node may be running.
+    fn of(&self, ask: AskId, node: &Identity) -> Option<Start> {
+        let start = self.starts.get(node.as_str()).filter(|_| self.ask == Some(ask))?;
+        Some(serde_json::from_value(start.clone()).unwrap_or_else(|_| Start::now()))
+    }
 }
 
 impl Driver {
@@ -49,8 +82,23 @@ impl Driver {
         let (agent, action) = (followed.ddl.metadata.name.as_str(), followed.action);
         let requests = Requests { agent, action, collective: &main, collectives: &collectives };
         let settings = followed.settings(asked.timeout, client);
-        let window = Window::new(settings, collectives.keys().cloned().collect());
-        let mut rollout = rollout::Driver::new(window, Vec::new(), requests);
+        let (mut fresh, mut earlier, mut starts) = (Vec::new(), Vec::new(), BTreeMap::new());
+        for node in collectives.keys() {
+            let journaled = self.earlier_starts.of(asked.id, node);
+            let start = journaled.unwrap_or_else(Start::now);
+            starts.insert(node, start);
+            if journaled.is_some() {
+                earlier.push(EarlierStart { node: node.clone(), start, is_silent: false });
+                continue;
+            }
+            // A shell command cannot be found again, so its step decides about it with `after_crash`.
+            if followed.work == FollowedWork::PuppetRun {
+                self.write_start(asked.id, node, start)?;
+            }
+            fresh.push(node.clone());
+        }
+        self.journal.sync()?;
+        let mut rollout = rollout::Driver::new(Window::new(settings, fresh), earlier, requests);
 
         let until = self.next_deadline();
         let mut next_look = self.now();
@@ -68,11 +116,20 @@ impl Driver {
             let step = rollout.step(client).await;
             step.warnings.iter().for_each(|warning| self.warn(warning, watcher));
             for (node, change) in &step.changes {
-                // An unknown result may still be replaced, as long as other nodes are followed.
-                if let Change::Result(result) = change
-                    && !result.kind.is_open()
-                {
-                    self.enter(asked.id, node, answer(result), watcher)?;
+                match change {
+                    Change::Running(acceptance) => {
+                        let Some(&start) = starts.get(node) else { continue };
+                        self.write_start(
+                            asked.id,
+                            node,
+                            Start { acceptance: Some(*acceptance), ..start },
+                        )?;
+                    }
+                    Change::Result(result) if !result.kind.is_open() => {
+                        self.enter(asked.id, node, answer(result), watcher)?;
+                    }
+                    // An unknown result may still be replaced, as long as the node is followed.
+                    Change::Result(_) | Change::Busy => {}
                 }
             }
         }
@@ -80,7 +137,7 @@ impl Driver {
         if let Some(warning) = missing_logs_warning(end.window.results()) {
             self.warn(&format!("{}: {warning}", asked.step), watcher);
         }
-        // The run is interrupted, so that `resume` asks the user about the nodes without a result.
+        // The run is interrupted, so that `resume` can still fetch the missing results.
         if let Some(error) = end.error {
             return Err(error.into());
         }
@@ -90,6 +147,11 @@ impl Driver {
             self.enter(asked.id, node, answer, watcher)?;
         }
         Ok(())
+    }
+
+    fn write_start(&mut self, ask: AskId, node: &Identity, start: Start) -> Result<(), DriveError> {
+        let record = Record::Started { ask, node: node.as_str().into(), start: json!(start) };
+        Ok(self.journal.write(&record)?)
     }
 
     /// Passes a new stop request to the state machine. Returns true if there was one.
@@ -139,8 +201,8 @@ fn answer(result: &WorkResult) -> Answer {
         | ResultKind::Pending
         | ResultKind::Succeeded
         | ResultKind::Failed
-        | ResultKind::Unknown
-        | ResultKind::Running => result.message.clone(),
+        | ResultKind::Unknown => result.message.clone(),
+        ResultKind::Running => "still running at the step's timeout".to_owned(),
     };
     Answer {
         status: result.status().0,

@@ -5,10 +5,14 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::Site;
-use crate::puppet_nodes::{runs, with};
+use crate::nodes::among;
+use crate::playbook::Stage;
+use crate::puppet_nodes::{self, PuppetNode, puppet_node, runs, with};
 use crate::support::Ended;
 
 const NODES: [&str; 4] = ["a", "b", "c.far.us", "d.far.us"];
+
+type Fault = fn(&mut PuppetNode);
 
 impl Site {
     /// Runs Puppet on one node at a time, beginning in `eu`. `keys` has further keys of the step.
@@ -50,7 +54,6 @@ async fn disabled_node_does_not_stop_the_rollout_but_is_not_a_success() {
 
 #[tokio::test(start_paused = true)]
 async fn retry_repeats_a_failed_run_but_none_that_may_be_in_progress() {
-    type Fault = fn(&mut crate::puppet_nodes::PuppetNode);
     let cases: [(Fault, _, _); 4] = [
         (|node| node.is_broken = true, 2, "failed"),
         (|node| node.silent_for = &["runonce"], 1, "silent"),
@@ -69,14 +72,36 @@ async fn retry_repeats_a_failed_run_but_none_that_may_be_in_progress() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn killed_run_leaves_its_node_unanswered_so_that_resume_must_ask() {
-    let (site, _us) = Site::with_puppet().await;
+async fn resumed_run_fetches_the_result_of_the_run_in_progress() {
+    const PLAYBOOK: &str = "
+playbook: 1
+name: update
+nodes: {fleet: {}}
+steps:
+  - name: roll
+    on: fleet
+    rollout: {batch: 1}
+    steps: [{name: puppet, action: puppet.runonce, follow: true, timeout: 5m}]
+";
+    let cases: [(Fault, _); 3] = [
+        (|_| {}, [1, 1]),
+        (|node| node.is_broken = true, [1, 0]),
+        (|node| node.silent_for = &["runonce"], [1, 0]),
+    ];
+    for (fault, expected) in cases {
+        puppet_nodes::reset();
+        let (mut client, _) = among(&[("eu1", puppet_node), ("eu2", puppet_node)]).await;
+        let stage = Stage::with(PLAYBOOK, &["eu1", "eu2"], "fleet", &[]);
+        with("eu1", fault);
 
-    timeout(Duration::from_secs(15), site.run_puppet_playbook("timeout: 5m")).await.unwrap_err();
+        for _ in 0..2 {
+            timeout(Duration::from_secs(5), stage.continue_run(&mut client)).await.unwrap_err();
+        }
+        let outcome = stage.continue_run(&mut client).await;
 
-    let report = site.run("playbook show -j", &[]).await.json();
-    assert_eq!((&report["state"], runs(NODES)), (&"interrupted".into(), [1, 0, 0, 0]));
-    assert!(report["requests"][0]["nodes"]["a"]["status"].is_null(), "{report}");
+        assert_eq!(runs(["eu1", "eu2"]), expected, "{outcome:?}");
+        assert_eq!(outcome.failed.is_empty(), expected == [1, 1], "{outcome:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
