@@ -246,7 +246,7 @@ impl Progress {
     }
 
     /// Returns the number of nodes that have failed only because Puppet is disabled.
-    pub(super) fn disabled(&self) -> usize {
+    pub(crate) fn disabled(&self) -> usize {
         self.nodes.disabled()
     }
 

@@ -214,7 +214,9 @@ fn wait_or_widen(job: &Job) -> Option<&'static str> {
     let progress = job.progress();
     let waits_for_new_nodes = progress.count(State::is_waiting) > progress.retried().count();
     if has_results_to_fetch(progress) {
-        Some("Rerun this command to fetch the missing results. It does not start those runs again.")
+        Some(
+            "Rerun this command to ask for the missing results again. It does not repeat those runs.",
+        )
     } else if job.excess_failures().is_some() && progress.counts().running == 0 {
         None
     } else if job.is_at_limit() && (waits_for_new_nodes || !progress.scope.is_empty()) {
@@ -250,15 +252,21 @@ fn offer(JobRun { job, run, store_error, .. }: &JobRun<'_>, ending: &Ending<'_>)
     let is_wanted = match run.offer {
         Offer::Never => false,
         Offer::Always => true,
-        Offer::IfWatched => is_watched && job.progress().needs_search(),
+        Offer::IfWatched => {
+            is_watched && (job.progress().needs_search() || has_results_to_fetch(job.progress()))
+        }
     };
     // If no node was asked, the same command finishes the job without any option.
     let Some(path) = job.path().filter(|_| is_wanted && job.progress().excludes_any()) else {
         return Vec::new();
     };
+    let purpose = if has_results_to_fetch(job.progress()) {
+        "To ask for the missing results and reach any remaining nodes, without repeating a run"
+    } else {
+        "To reach the missed nodes later without repeating the action on the others"
+    };
     vec![
-        "To reach the missed nodes later without repeating the action on the others, rerun the original command with:"
-            .to_owned(),
+        format!("{purpose}, rerun the original command with:"),
         format!("  --except {}", quoted(&path.to_string_lossy())),
     ]
 }

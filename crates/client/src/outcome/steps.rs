@@ -46,6 +46,12 @@ pub(crate) fn steps(
     }
     lines.extend(wait.filter(|_| progress.hold.is_none() && can_wait(progress)).map(str::to_owned));
     lines.extend(for_failed_tasks(progress));
+    if progress.disabled() > 0 {
+        lines.push(format!(
+            "Puppet is disabled on {} of the failed nodes, which --stop-at ignores. A retry helps there only after Puppet is enabled.",
+            progress.disabled()
+        ));
+    }
     lines.extend(for_failed_nodes(name, progress));
     lines.extend(for_other_asked_nodes(name, progress));
     lines.extend(for_regions(name, progress, detail));
@@ -156,8 +162,9 @@ fn for_other_asked_nodes(name: &str, progress: &Progress) -> Vec<String> {
         lines.push(format!("To continue without {nodes}: {dismiss} --silent"));
     }
     if has_task {
-        lines
-            .push(format!("To continue without the results of the running nodes: {dismiss} --running"));
+        lines.push(format!(
+            "To continue without the results of the running nodes: {dismiss} --running"
+        ));
     }
     lines
 }

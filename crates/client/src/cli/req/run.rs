@@ -37,7 +37,7 @@ pub(super) struct Plan {
     pub(super) wanted: Wanted,
     pub(super) wait: Option<Wait>,
     limit: Option<Limit>,
-    view: View,
+    pub(super) view: View,
 }
 
 impl Plan {

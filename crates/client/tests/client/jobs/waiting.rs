@@ -106,6 +106,7 @@ async fn disabled_node_uses_up_neither_the_limit_nor_stop_at() {
     let first = site.roll_out(&format!("{options} 1")).await;
     assert_eq!((first.code(), runs(NODES)), (2, [0, 1, 0, 0]), "{first:?}");
     assert!(has_row(&first, "not run: disabled (by bob) 1"), "{first:?}");
+    assert!(first.err.contains("Puppet is disabled on 1 of the failed nodes"), "{first:?}");
 
     site.roll_out(&format!("{options} 2")).await;
     assert_eq!(runs(NODES), [0, 1, 1, 0]);
@@ -179,7 +180,7 @@ async fn node_that_falls_silent_stops_the_job_until_it_reports_its_result() {
     let stopped = site.roll_out(options).await;
     assert_eq!((stopped.code(), runs(NODES)), (2, [1, 0, 0, 0]));
     assert!(stopped.out.contains("puppet status got no reply"), "{stopped:?}");
-    assert!(stopped.err.contains("Rerun this command to fetch"), "{stopped:?}");
+    assert!(stopped.err.contains("ask for the missing results"), "{stopped:?}");
 
     with("a", |node| node.silent_for = &[]);
     let finished = site.roll_out(options).await;

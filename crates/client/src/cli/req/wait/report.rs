@@ -16,6 +16,7 @@ use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
 use crate::rollout::{End, FollowedWork, NOTE, RESULT, WorkResult, missing_logs_warning};
 use crate::rpc::Gathered;
+use crate::show_if::{self, Match};
 
 impl ReqArgs {
     /// Prints the results, and returns the verdict on the nodes.
@@ -99,9 +100,11 @@ impl ReqArgs {
         let is_puppet = plan.wait.is_some_and(|wait| wait.work == FollowedWork::PuppetRun);
         let has_other_format = self.is_terse() || self.verbose || self.display.is_some();
         if is_puppet && (options.group || !has_other_format) && options.group_by.is_empty() {
-            let has_notes = results
-                .iter()
-                .any(|(_, result)| result.kind.is_done() && !result.note().is_empty());
+            let has_notes = results.iter().any(|(_, result)| {
+                let is_selected =
+                    || show_if::test(&plan.view.conditions, &result.data()) == Match::Yes;
+                result.kind.is_done() && !result.note().is_empty() && is_selected()
+            });
             let columns = [RESULT].into_iter().chain(has_notes.then_some(NOTE));
             options.group_by = columns.map(str::to_owned).collect();
         }
