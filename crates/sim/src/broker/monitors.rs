@@ -59,11 +59,9 @@ impl Monitors {
 }
 
 impl Broker {
-    /// Marks these nodes as never read. Connected ones are exempt, because the next reading shows them.
-    pub(crate) fn forget_absent_nodes(&mut self, names: &BTreeSet<&str>) {
-        let connected = &self.nodes.since;
-        let first_read = &mut self.monitors.first_read;
-        first_read.retain(|node, _| connected.contains_key(node) || !names.contains(node.as_str()));
+    /// Marks these nodes as never read. That includes connected ones, which may leave before the next reading.
+    pub(crate) fn forget_nodes(&mut self, names: &BTreeSet<&str>) {
+        self.monitors.first_read.retain(|node, _| !names.contains(node.as_str()));
     }
 
     /// Returns the state of a gateway's server, if its monitor answers.

@@ -125,8 +125,9 @@ impl World {
         }
     }
 
-    /// Records that a host has lost this list. Its absent nodes become unknown, unless another list of
-    /// the region has them. This does not check whether a sibling should have had them.
+    /// Records that a host has lost this list. Its nodes are unknown until a reading shows them again,
+    /// unless another list of the region has them. This does not check whether a sibling should have
+    /// had them.
     pub(super) fn note_lost_list(&mut self, slot: Slot, list: &[NodesView]) {
         let nodes = list.iter().flat_map(|page| &page.nodes);
         let mut lost: BTreeSet<&str> = nodes.map(|node| node.name.as_str()).collect();
@@ -138,7 +139,7 @@ impl World {
             }
         }
         if let Some(broker) = self.brokers.get_mut(&region) {
-            broker.forget_absent_nodes(&lost);
+            broker.forget_nodes(&lost);
         }
     }
 
