@@ -20,7 +20,7 @@ pub const EXPECTED_MAX: usize = 64;
 pub struct ExpectedRegion {
     /// The region.
     pub region: RegionId,
-    /// Its gateways.
+    /// Its gateways. For our own region, these are the siblings that may be in the queue groups.
     pub gateways: BTreeSet<GatewayId>,
     /// The union of their last offers.
     pub offer: Offer,
@@ -50,7 +50,7 @@ pub struct ExpectedRegion {
     /// The patterns for sites that it advertises to data centres.
     #[serde(default, skip_serializing_if = "Spokes::is_empty")]
     pub advertised_sites: Spokes,
-    /// The nodes that are expected. Only an entry for our own region has them, and nothing else.
+    /// The nodes that are expected. Only an entry for our own region has them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub census: Option<StoredCensus>,
 }

@@ -22,10 +22,12 @@ impl Gateway {
     pub fn expected_regions(&self) -> Vec<ExpectedRegion> {
         let mut regions: Vec<_> = self.adverts.roster().stored(self.now.mono).collect();
         regions.iter_mut().for_each(|region| self.fabric.role.seeds.store(region));
-        regions.extend(self.nodes.stored_census().map(|census| ExpectedRegion {
-            census: Some(census),
-            ..ExpectedRegion::forgotten(self.region().clone())
-        }));
+        let census = self.nodes.stored_census();
+        let gateways = self.siblings.to_remember(&self.me.gateway);
+        if census.is_some() || !gateways.is_empty() {
+            let ours = ExpectedRegion::forgotten(self.region().clone());
+            regions.push(ExpectedRegion { gateways, census, ..ours });
+        }
         regions
     }
 
@@ -75,8 +77,11 @@ impl Gateway {
                 self.fabric.role.seeds.restore(&expected, &self.config);
                 self.fabric.role.task.wake();
                 self.adverts.roster_mut().merge(expected, self.now);
-            } else if let Some(census) = expected.census {
-                self.nodes.restore_census(census, self.now);
+            } else {
+                self.siblings.restore(expected.gateways, &self.config);
+                if let Some(census) = expected.census {
+                    self.nodes.restore_census(census, self.now);
+                }
             }
         }
     }

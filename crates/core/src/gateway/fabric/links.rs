@@ -251,7 +251,7 @@ impl Gateway {
         let Some((gateway, _)) = self.peers.of(link) else { return };
         self.end_session(&gateway, "the peer has left the fabric");
         self.members.on_goodbye(&gateway);
-        self.siblings.on_goodbye(&gateway);
+        self.siblings.on_goodbye(&gateway, self.now.mono);
         self.broker.wake_joining();
     }
 

@@ -3,7 +3,8 @@
 //! The gateway keeps [`records`] of them.
 //! Their [`beacons`] show who they are, and which [`joins`] exist. Silence shows that one of their
 //! [`connections`] is dead, or that the region has two [`clusters`]. The gateway advertises these
-//! [`troubles`]. It also checks that its [`discoveries`] reach the siblings' servers.
+//! [`troubles`]. It also checks that its [`discoveries`] reach the siblings' servers. After a restart, it
+//! looks for the siblings that it has [`remembered`].
 
 mod beacons;
 mod clusters;
@@ -11,9 +12,10 @@ mod connections;
 mod discoveries;
 pub(crate) mod joins;
 mod records;
+mod remembered;
 pub(crate) mod troubles;
 
-use std::{num::NonZeroU32, time::Duration};
+use std::{collections::BTreeSet, num::NonZeroU32, time::Duration};
 
 use self::{
     beacons::{Beacons, is_about_beacons},
@@ -36,6 +38,8 @@ pub(crate) struct Siblings {
     /// The task that looks for a second cluster. Depends on links, adverts, our broker and beacons.
     clusters: Task,
     pings: Pings,
+    /// The siblings from before the start whose ping has no result yet. Limit: [`crate::Limits::gateways_max`].
+    remembered: BTreeSet<GatewayId>,
     /// The faults that this gateway has found in the broker.
     troubles: BrokerTroubles,
     /// See [`crate::Topology::broken_connections`].
@@ -59,6 +63,7 @@ impl Siblings {
             joins: NewJoins::default(),
             clusters: Task::default(),
             pings: Pings::default(),
+            remembered: BTreeSet::new(),
             troubles: BrokerTroubles::default(),
             broken_connections: None,
         }
@@ -148,10 +153,10 @@ impl Siblings {
         self.joins.listen(now.mono);
     }
 
-    /// Forgets a gateway that has left in order.
-    pub(crate) fn on_goodbye(&mut self, gateway: &GatewayId) {
+    /// Handles a gateway that has shut down cleanly.
+    pub(crate) fn on_goodbye(&mut self, gateway: &GatewayId, now: Duration) {
         self.forget_beacon(gateway);
-        self.end_watch(gateway);
+        self.on_process_ending(gateway, now);
     }
 
     /// Follows a change of links or adverts.

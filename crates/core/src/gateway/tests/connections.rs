@@ -160,3 +160,55 @@ fn gateway_announces_its_join_before_it_subscribes() {
     let join = actions.iter().position(is_join).unwrap();
     assert!(matches!(&actions[join - 1], Action::PublishBeacon { beacon, .. } if beacon.joined));
 }
+
+fn say_goodbye(bench: &mut Bench) {
+    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message: Control::Goodbye }));
+}
+
+#[test]
+fn goodbye_of_a_sibling_in_the_queue_groups_needs_the_brokers_confirmation() {
+    let mut bench = with_sibling();
+
+    say_goodbye(&mut bench);
+
+    assert!(is_lost_after(&mut bench, 3, &[BrokerPing::Handled]));
+    assert!(!is_lost_after(&mut bench, 1, &[BrokerPing::NoSubscriber, BrokerPing::Handled]));
+}
+
+#[test]
+fn goodbye_of_a_sibling_that_has_left_the_queue_groups_needs_no_ping() {
+    let mut bench = with_sibling();
+    let beacon = testing::beacon("eu", "eu-2", at(1).unix);
+    bench.handle(Event::BeaconHeard(crate::Beacon { joined: false, ..beacon }));
+
+    say_goodbye(&mut bench);
+
+    assert!(!is_lost_after(&mut bench, 10, &[BrokerPing::Handled]));
+}
+
+/// Returns `eu-1` after a restart, with the results of the ping to its former sibling.
+fn restarted_beside_sibling(results: &[fn(GatewayId) -> BrokerPing]) -> Bench {
+    let mut bench = Bench::unlinked(config("eu", "eu-1"));
+    bench.handle(Event::RegionsRestored { regions: with_sibling().gateway.expected_regions() });
+    let actions = bench.handle(Event::BrokerPing(BrokerPing::Subscribed));
+    assert!(actions.contains(&Action::PingOnBroker { gateway: sibling() }));
+    for result in results {
+        bench.handle(Event::BrokerPing(result(sibling())));
+    }
+    bench
+}
+
+#[test]
+fn restart_finds_the_dead_connection_of_a_sibling() {
+    let mut bench = restarted_beside_sibling(&[BrokerPing::Handled]);
+
+    assert!(is_lost_after(&mut bench, 2, &[BrokerPing::Handled]));
+}
+
+#[test]
+fn restart_forgets_a_sibling_without_a_connection() {
+    let mut bench = restarted_beside_sibling(&[BrokerPing::NoSubscriber, BrokerPing::Handled]);
+
+    assert!(!is_lost_after(&mut bench, 10, &[BrokerPing::Handled]));
+    assert_eq!(bench.gateway.expected_regions(), []);
+}

@@ -102,7 +102,9 @@ impl Counting {
         let mut report = group.report(view.me.incarnation, taken.read(query.key, now), now);
         report.tally = query.scope.and_then(|scope| nodes.tally(&scope));
         // The dead connection may be an earlier one of this gateway, which is not among the siblings.
-        if !siblings.own_troubles().lost_gateways.is_empty() {
+        if !siblings.own_troubles().lost_gateways.is_empty()
+            || siblings.swallows_pings(&view.me.gateway)
+        {
             report.unbroken_for = Duration::ZERO;
         }
         CountMessage {

@@ -10,7 +10,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{Siblings, discoveries::Unproven};
-use crate::{BrokerPing, BrokerTroubles, Config, GatewayId, Incarnation, gateway::task::Task};
+use crate::{
+    Action, BrokerPing, BrokerTroubles, Config, GatewayId, Incarnation, gateway::task::Task,
+};
 
 /// The interval between pings to a gateway that has not answered.
 pub(super) const PING_INTERVAL: Duration = Duration::from_millis(250);
@@ -221,7 +223,25 @@ impl Siblings {
         self.change_watch(me, Watched::begin_pings);
     }
 
-    pub(super) fn end_watch(&mut self, gateway: &GatewayId) {
+    /// Ends the watch of a sibling that shuts down, unless it may leave a connection in the queue groups.
+    ///
+    /// A goodbye comes over a link, and so proves nothing about the broker. That may still hold a dead
+    /// connection from before the sibling's last restart, or one that the sibling could no longer close. In
+    /// both cases no beacon has shown it outside the groups, so it stays a member until a ping finds no
+    /// subscriber.
+    pub(super) fn on_process_ending(&mut self, gateway: &GatewayId, now: Duration) {
+        let is_member = self.records.connection(gateway).is_some_and(Watched::is_member);
+        if !(self.pings.can_ping && is_member) && !self.swallows_pings(gateway) {
+            return self.end_watch(gateway);
+        }
+        self.change_watch(gateway, |watched| {
+            watched.begin_pings();
+            // The process needs a moment to exit, and its answer would postpone the next ping by seconds.
+            watched.next_ping = now + PING_INTERVAL;
+        });
+    }
+
+    fn end_watch(&mut self, gateway: &GatewayId) {
         self.change_watch(gateway, |watched| watched.state = State::Gone);
     }
 
@@ -237,7 +257,14 @@ impl Siblings {
         self.pings.task.wake();
     }
 
-    pub(crate) fn on_ping(&mut self, ping: &BrokerPing, config: &Config, now: Duration) {
+    pub(crate) fn on_ping(
+        &mut self,
+        ping: &BrokerPing,
+        config: &Config,
+        now: Duration,
+        actions: &mut Vec<Action>,
+    ) {
+        actions.extend(self.check_remembered(ping, config, now));
         let me = &config.gateway;
         match ping {
             BrokerPing::Subscribed => {
@@ -253,6 +280,14 @@ impl Siblings {
                     self.on_running_member(gateway, config, now);
                 }
                 self.change_watch(gateway, |watched| watched.on_answer(now));
+            }
+            // This gateway never answers its own pings, so a single swallowed one proves a dead connection.
+            // That has taken replies until now, even if the broker drops it before the timeout.
+            BrokerPing::NoSubscriber(gateway) if gateway == me && self.swallows_pings(me) => {
+                self.change_watch(me, |watched| {
+                    watched.on_no_subscriber();
+                    watched.state = State::Dropped { was_lost: true };
+                });
             }
             BrokerPing::NoSubscriber(gateway) => {
                 self.pings.unproven.remove(gateway);
@@ -304,7 +339,7 @@ impl Siblings {
             }
             if watched.state == State::Alive {
                 deadlines.push(watched.beacon_deadline(config));
-            } else if watched.needs_pings(now) {
+            } else if watched.needs_pings(signs, now) {
                 if watched.next_ping <= now {
                     watched.next_ping = now + PING_INTERVAL;
                     if self.pings.can_ping {
@@ -351,12 +386,15 @@ impl Watched {
         self.heard + config.periods.beacon + ANSWER_TIMEOUT
     }
 
-    fn needs_pings(&self, now: Duration) -> bool {
+    fn needs_pings(&self, signs: Signs, now: Duration) -> bool {
         match self.state {
             State::Pinged { .. } | State::Lost { .. } | State::Absent { since: Some(_) } => true,
-            // A server that is split off may hold its dead connection, and return with it.
+            // A server that is split off may return with its connection, dead or alive. That takes replies
+            // at once, and no beacon announces it. A closed link does not rule this out, because the fault
+            // that has split the cluster may have reset the link too.
             State::Absent { since: None } => {
-                self.silent_since.is_some_and(|since| now < since + HELD_MAX)
+                (signs.has_broker && self.takes_messages(signs))
+                    || self.silent_since.is_some_and(|since| now < since + HELD_MAX)
             }
             State::Alive | State::Dropped { .. } | State::Gone => false,
         }
@@ -368,6 +406,11 @@ impl Watched {
 
     fn is_member(&self) -> bool {
         self.joined == Some(true) && self.may_be_connected()
+    }
+
+    /// Returns true unless the broker or a beacon has shown that it is outside the queue groups.
+    pub(super) fn may_take_replies(&self) -> bool {
+        self.joined != Some(false) && self.may_be_connected()
     }
 
     fn takes_messages(&self, signs: Signs) -> bool {

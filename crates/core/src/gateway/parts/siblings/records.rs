@@ -58,6 +58,16 @@ impl Records {
         self.0.values().filter_map(|record| record.connection.as_ref())
     }
 
+    /// Returns the gateways whose connection meets a condition.
+    pub(super) fn gateways_with(
+        &self,
+        condition: fn(&Watched) -> bool,
+    ) -> impl Iterator<Item = &GatewayId> {
+        let records = self.0.iter();
+        let chosen = records.filter(move |(_, it)| it.connection.as_ref().is_some_and(condition));
+        chosen.map(|(gateway, _)| gateway)
+    }
+
     pub(super) fn connections_mut(&mut self) -> impl Iterator<Item = &mut Watched> {
         self.0.values_mut().filter_map(|record| record.connection.as_mut())
     }

@@ -1,0 +1,51 @@
+//! The siblings that were in the queue groups before this gateway restarted.
+//!
+//! A gateway learns of its siblings from their beacons and adverts. A dead sibling sends no beacon, and
+//! cannot renew an advert that is too old to be relayed. But the broker may hold its connection for minutes,
+//! and give it a share of the replies. A gateway that started in that time would report a count without any
+//! gap. So it stores the names of its siblings, and pings each of them before it joins the queue groups.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use super::{Siblings, connections::Watched};
+use crate::{Action, BrokerPing, Config, GatewayId};
+
+impl Siblings {
+    /// Returns the siblings that the next start has to ping.
+    pub(crate) fn to_remember(&self, me: &GatewayId) -> BTreeSet<GatewayId> {
+        let members = self.records.gateways_with(Watched::may_take_replies);
+        members.chain(&self.remembered).filter(|gateway| *gateway != me).cloned().collect()
+    }
+
+    pub(crate) fn restore(&mut self, gateways: BTreeSet<GatewayId>, config: &Config) {
+        let room = config.limits.gateways_max.saturating_sub(self.remembered.len());
+        let siblings = gateways.into_iter().filter(|gateway| *gateway != config.gateway);
+        self.remembered.extend(siblings.take(room));
+    }
+
+    /// Pings the remembered siblings, and begins to watch those that swallow their ping. One that runs is
+    /// known from its beacons, and one without a connection must not delay any count.
+    pub(super) fn check_remembered(
+        &mut self,
+        ping: &BrokerPing,
+        config: &Config,
+        now: Duration,
+    ) -> Vec<Action> {
+        match ping {
+            BrokerPing::Subscribed => {
+                let remembered = self.remembered.iter().cloned();
+                return remembered.map(|gateway| Action::PingOnBroker { gateway }).collect();
+            }
+            BrokerPing::Answered(gateway) | BrokerPing::NoSubscriber(gateway) => {
+                self.remembered.remove(gateway);
+            }
+            BrokerPing::Handled(gateway) => {
+                if self.remembered.remove(gateway) {
+                    self.watch(gateway, config, now);
+                    self.on_late(gateway, now);
+                }
+            }
+        }
+        Vec::new()
+    }
+}
