@@ -6,13 +6,13 @@ CHAOS_FLAGS ?=
 # The time for each fuzz target.
 FUZZ_SECONDS ?= 600
 # The budget of `search`, without the time for its builds.
-MINUTES ?= 30
+MINUTES ?= 60
 # Runs the tests with planted defects and lying regions. They share the build of test-simulations.
 MUTANTS = $(CARGO_TEST) --workspace --test mutants
 # Runs the core's unit tests with optimisation. With --workspace, cargo would compile those of all crates.
 CORE_UNITS = $(CARGO_TEST) -p antiphon-core --lib
 
-search: program ## simulate: Search for new faults for MINUTES=30: random worlds, faults of real processes, fuzzing
+search: program ## simulate: Search for new faults for MINUTES=60: random worlds, faults of real processes, fuzzing
 	$(MUTANTS) --no-run
 	$(WITH_NATS) && fuzzer="$$(CARGO="$(CARGO)" tests/fuzz/build)" \
 	  && PYTHONPATH=tests:tests/network python3 -B tests/release/search.py --minutes $(MINUTES) --antiphon "$(PROGRAM)" \

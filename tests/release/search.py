@@ -47,6 +47,10 @@ class Part:
     def seconds_left(self) -> float:
         return max(0, self.deadline - time.monotonic())
 
+    def summary(self, unit: str) -> str:
+        result = f"{unit} tried: {self.tried}" if self.tried else "no time for a result: raise MINUTES"
+        return f"{result}; findings: {len(self.findings)}"
+
     def run(self, command: list[str], share: float = 1) -> Run:
         """Runs a command for at most this share of the time that is left, and adds its output to the log."""
         with self.log.open("a+", errors="replace") as log:
@@ -127,12 +131,14 @@ def search_inputs(part: Part, options: argparse.Namespace) -> None:
     part.record(run, len(targets), re.findall(r"^\w+ FAILED: .*", run.output, re.MULTILINE))
 
 
-# The parts, each with the share of the budget after which it ends. Time that one leaves goes to the next.
+# The parts, each with what it counts and the share of the budget after which it ends. Time that one leaves goes
+# to the next. The worlds get most of it, because they check the client's exit code, and a false 0 may show in only
+# one of several hundred. With the default budget, two cores simulate about 2,000.
 PARTS = [
-    ("chaos", search_chaos, 0.3),
-    ("fuzz", search_inputs, 0.5),
-    ("lies", search_lies, 0.6),
-    ("worlds", search_worlds, 1.0),
+    ("chaos", search_chaos, "seeds", 0.15),
+    ("fuzz", search_inputs, "targets", 0.25),
+    ("lies", search_lies, "seeds", 0.3),
+    ("worlds", search_worlds, "seeds", 1.0),
 ]
 
 
@@ -151,11 +157,10 @@ def main() -> int:
 
     begun = time.monotonic()
     is_clean = True
-    for name, search, end in PARTS:
+    for name, search, unit, end in PARTS:
         part = Part(folder / f"{name}.log", begun + end * options.minutes * 60)
         search(part, options)
-        result = f"{part.tried} tried" if part.tried else "no time for a result: raise MINUTES"
-        print(f"{name}: {result}; {len(part.findings)} found", *part.findings, sep="\n  ", flush=True)
+        print(f"{name}: {part.summary(unit)}", *part.findings, sep="\n  ", flush=True)
         is_clean = is_clean and part.tried > 0 and not part.findings
     return 0 if is_clean else 1
 

@@ -26,6 +26,7 @@ class Search(unittest.TestCase):
     def test_endless_minimising_is_stopped_and_the_search_goes_on(self):
         part = self.search(f"case $4 in 1..*) {FINDING}; exit 2 ;; {BATCH + 1}..*) ;; *) sleep infinity ;; esac")
         self.assertEqual((part.tried, part.findings), (2 * BATCH, ["antiphon sim swarm --seeds 7"]))
+        self.assertEqual(part.summary("seeds"), f"seeds tried: {2 * BATCH}; findings: 1")
         self.assertIn("--seeds 7 --minimise", part.log.read_text())
 
     def test_finding_of_a_stopped_command_counts(self):
