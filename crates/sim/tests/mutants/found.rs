@@ -25,6 +25,8 @@ fn claim_to_a_node_that_has_just_connected_elsewhere_is_a_known_lie() {
     let outcome = try_malicious(1_798_889_476);
 
     assert_eq!(outcome.violations, []);
-    let [known] = outcome.known.as_slice() else { panic!("{:?}", outcome.known) };
-    assert_eq!(known.invariant, "delivery");
+    // The number of requests that fall into the gap depends on the timing of the world.
+    let mut invariants: Vec<_> = outcome.known.iter().map(|known| known.invariant).collect();
+    invariants.dedup();
+    assert_eq!(invariants, ["delivery"]);
 }
