@@ -6,7 +6,7 @@
 //!
 //! # Why not async-nats
 //!
-//! A gateway needs three guarantees that the usual client library (async-nats 0.51) does not give:
+//! A gateway needs three guarantees that the usual client library (async-nats 0.53) does not give:
 //!
 //! - **Unsubscribe without loss.** async-nats forgets a subscription when it writes UNSUB, and
 //!   drops the messages that the server sent before it read the UNSUB. This adapter keeps the
@@ -17,6 +17,9 @@
 //! - **Back pressure instead of drops.** async-nats drops messages when a subscriber's channel is
 //!   full. This adapter stops reading while subscribers hold more than a byte budget
 //!   ([`MemoryBudget`]), so that TCP slows the server down.
+//!
+//! async-nats also sends commands late after a reconnect, and only reports lame duck mode instead
+//! of moving to another server. Each of these would lose or duplicate messages.
 //!
 //! # Behaviour to know about
 //!

@@ -1,11 +1,21 @@
-//! Further connections that share the messages of a queue group with the main connection.
+//! Further connections, called *readers*, that share the messages of a queue group with the main
+//! connection.
 //!
-//! A server reads many publishers at once, but has one writer and one `max_pending` for each connection.
-//! In a burst, it disconnects even a subscriber that reads as fast as it can.
+//! A server reads many publishers at once, but has one writer and one `max_pending` for each
+//! connection. In a burst, it disconnects even a subscriber that reads as fast as it can. So in a
+//! large region, a gateway takes its replies over eight readers.
 //!
-//! The main connection stays in each group, unless readers [relieve](Readers::relieve_main) it. Either way,
-//! they come and go without a gap. Their messages arrive among its events, and count against its budget.
-//! Readers never publish.
+//! The main connection stays in each group, unless readers [relieve](Readers::relieve_main) it, so
+//! that it keeps carrying requests during a burst. Either way, readers come and go without a gap.
+//! Their messages arrive among the main connection's events, and count against its budget. Readers
+//! never publish.
+//!
+//! A gateway's counts and drains wait for all readers, and pings detect a lost one. A burst also
+//! slows down log-ins. So a request to nodes that the gateway does not know yet waits until the
+//! readers have logged in (`readers/hold.rs`).
+//!
+//! Cost: the broker needs more memory. While a count waits for a silent reader, receipts wait too.
+//! While it waits for a connection that takes over from another, so do publications.
 
 mod hold;
 mod pool;

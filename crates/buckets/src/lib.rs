@@ -10,6 +10,11 @@
 //!
 //! Both ends keep only the keys and their revisions. The home reads each value from its broker when
 //! it is asked, so an answer is never older than its question.
+//!
+//! Cost: each end keeps the names of all keys in memory, and its gateway needs a second connection
+//! to the broker. A summary is sent every 50 s. The core only carries the messages between the two
+//! ends. The crate `jetstream` runs each end on its broker, and `sim/tests/sim/buckets.rs` runs
+//! them in the simulator.
 
 mod heads;
 mod home;

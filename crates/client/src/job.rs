@@ -1,8 +1,37 @@
 //! A job: one action on a fleet, which may take several commands to reach all nodes.
 //!
-//! [`progress`], [`scope`] and [`selection`] make the decisions, and are pure. A [`Job`] connects them
-//! to a stored [`mod@file`], in which each node is marked as asked before its request is published.
-//! [`folder`] limits these files.
+//! Requests are not queued, so an offline node or an unreachable region misses them. Repeating the
+//! command would run the action twice on all other nodes. So the client stores a job before its
+//! first batch, with a state for each node, and the regions that it has yet to search.
+//!
+//! # Example
+//!
+//! `antiphon req puppet disable --job freeze` runs while `us` is cut off and `n10.eu` is offline.
+//! The first complete search of a region *fixes* its nodes, both found and missed. So the job now
+//! has all nodes of `eu`, with `n10.eu` as missed, and `us` remains to be searched. A later run
+//! pings the missed nodes by name, and searches only if a node or a region is back
+//! (`cli/job/revisit.rs`). A node that was added to `eu` in the meantime is not part of the job.
+//!
+//! # Invariants
+//!
+//! - **A node is sent the action only once, unless a person retries it.** `Exchange::send` records
+//!   each batch on the disk before it publishes the batch. In the other order, a crash in between
+//!   would make the next run send it again. The cost is that such a crash leaves nodes which count
+//!   as asked, although they never received the request.
+//! - **No node leaves a job without a trace.** It is done, still open, or left out with a reason
+//!   ([`state`]). Otherwise, a job could be reported as finished because it had forgotten a node.
+//! - **A rerun does not undo a stop.** A failed playbook *holds* its job until a person releases
+//!   it, and a named job counts `--limit` and `--stop-at` over all its runs ([`brakes`]).
+//!   Otherwise, cron would roll out a bad change a few nodes at a time.
+//!
+//! With `--from-job`, a job stores the successful nodes of another job ([`inheritance`]). It does
+//! so only once the other job can no longer send a request.
+//!
+//! # Structure
+//!
+//! [`progress`], [`scope`] and [`selection`] make the decisions, and are pure. A [`Job`] connects
+//! them to a stored [`mod@file`], and [`folder`] limits these files. `cli/job/sequence.rs` defines
+//! the order of the steps that `req` and `tasks run` take in each run.
 
 mod amend;
 mod brakes;

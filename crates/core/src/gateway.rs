@@ -1,4 +1,19 @@
 //! The gateway state machine.
+//!
+//! [`Gateway`] passes events to its parts and wakes them, answers the driver, moves messages
+//! through batches and queues, carries traces and operators' questions, and drains.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `steps` | the steps that follow each event, in order, with their deadlines |
+//! | `parts` | the parts that own their state. The other modules connect them |
+//! | `message` | the path of a message, from the broker to a link and back |
+//! | `clients` | a client's question about its request, which starts a count and gets an answer |
+//! | `region` | connects the broker, the siblings and the hints with each other and with the ledger |
+//! | `fabric` | links and their health, peers, gossip, adverts, topology, spokes, expected regions, draining |
+//! | `rules` | applies changes of the policy, the orders and the signed list to links, members and waiting messages |
+//! | `reconfigure` | updates the parts that keep a copy of a setting, at a reload |
+//! | `operator` | explanations, traces, questions and the snapshot |
 
 mod alarms;
 mod clients;

@@ -10,6 +10,11 @@
 //! - [`record`]: recordings of events and decisions, for replays.
 //! - [`vouch`]: signs requests of callers that the region's nodes do not know.
 //! - [`admin`]: the service that answers operators' commands. Its types are in `antiphon-admin`.
+//!
+//! The other modules are `run` (signals and the exit code), `operator` (reloads, metrics, health
+//! checks and logs), `credentials` (certificates, their renewal, and the signatures that depend on
+//! them), `audit` (the audit log), `nodes` (shares the node list between tasks, and keeps its file)
+//! and `servers` (reads the settings and counters of the broker's servers, for `antiphon check`).
 
 mod audit;
 mod clock;

@@ -1,4 +1,24 @@
-//! The list in memory, the events of nodes, and the dates in the list.
+//! One gateway's list of the nodes of its region, including those that are offline.
+//!
+//! A broker knows only who is connected now. If `web7.us` is down during a job, neither the broker
+//! nor a discovery shows that it exists, and the job would look complete without it. So the list
+//! remembers each node that it has seen. An absent node stays *known* for `known_for`, and clients
+//! report it as missed.
+//!
+//! In a cluster, `us-1` may be able to monitor only its own server, and `us-2` only the other. Each
+//! adds the nodes that it finds there ([`reading`]), and copies its sibling's changes ([`copies`]),
+//! so that both know the whole region.
+//!
+//! Two rules keep a missed node from being hidden:
+//!
+//! - The startup and shutdown events of nodes only annotate an entry. They neither add nor remove a
+//!   node, because any client can publish them.
+//! - Dates decide when an absent node is forgotten, so a wall clock that jumps ahead could empty
+//!   the list. While it is unclear which time is right, the list uses the earlier one. Once it
+//!   accepts the jump, it moves the dates that it has noted itself.
+//!
+//! The list lags behind the broker by seconds. Where that matters, [`attendance`] compares it with
+//! a server's current subscribers.
 
 mod attendance;
 mod copies;

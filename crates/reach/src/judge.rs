@@ -1,13 +1,30 @@
-//! The three questions about a region. Each has a proof, and a fallback where that is missing.
+//! Decides whether a request has reached one region, and whether all replies have returned.
+//!
+//! Silence is ambiguous. If a client in `eu` hears nothing from `us`, the request may have been
+//! lost on its way, the replies may have been lost on theirs, or no node there may have matched the
+//! filter. Only the last case is a success. So the client asks three questions about each region:
 //!
 //! | question | module | proof | fallback |
 //! |---|---|---|---|
-//! | Did the request arrive? | [`delivery`] | a receipt or a reply | routes |
-//! | Did all answers return? | [`replies`] | counts | the health of return paths |
-//! | Did all nodes answer? | [`nodes`] | the region's list | hints, and further pings |
+//! | Did the request arrive? | [`delivery`] | the receipt from the region's broker, or a reply. A drop or an obstacle explains its absence | routes: those of the gateways that answer, or else a [`crate::Prediction`] from the admin API |
+//! | Did all replies return? | [`replies`] | the counts of the region's gateways or, before they are due, its attendance | the health of the return paths |
+//! | Did all nodes reply? | [`nodes`] | the tallies and names of the region's node list | hints, nodes that have replied before, sudden losses of nodes, and two kinds of ping without the filter |
 //!
-//! Each question returns a list of doubts. The first one decides what the user reads, and what the client
-//! waits for, so their order matters.
+//! The fallbacks are weaker. They serve where a proof is not available: for actions, for regions
+//! without monitoring endpoints, and if a gateway on the client's broker is not permitted to answer
+//! clients. The second and third questions arise only if the request has arrived.
+//!
+//! Each question returns a list of *doubts*. A [`Doubt`] has a cause, an effect on the result, and
+//! possibly a remedy, such as waiting or repeating the discovery. If `us` has counted 100 replies
+//! and the client has 98, the remedy is to wait for the other two. The first doubt decides what the
+//! user reads and what the client does next, so their order matters.
+//!
+//! The invariant is that missing evidence becomes a doubt, just as evidence of a fault does.
+//! Otherwise, a gateway that dies with the request would leave no fault to report, and the command
+//! would exit with 0.
+//!
+//! The results form a [`crate::Judgement`], which has one row for each region: why it was addressed
+//! or not, its doubts, and its missed nodes.
 
 pub(crate) mod delivery;
 pub(crate) mod nodes;

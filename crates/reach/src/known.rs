@@ -1,8 +1,27 @@
-//! Compares the replies to a discovery with the nodes that each region knows. This is the proof for the
-//! question whether all nodes have answered.
+//! Finds the nodes that a discovery has missed, by comparing its replies with each region's node
+//! list.
 //!
-//! Every gateway of a region has a copy of its list, and gives a tally of it. The copies are usually
-//! equal. While they differ, a node is known if any of them has it.
+//! A count proves that no reply was lost, but says nothing about a node that never replied.
+//! Fetching all names for every command would find such a node, but costs too much in a large
+//! fleet. So the comparison has two steps, and the second is only needed if a node may have been
+//! missed.
+//!
+//! 1. With its count, each gateway reports a *tally*: the number and a checksum of the nodes in its
+//!    list. If that matches the replies, no known node was missed.
+//! 2. Otherwise, the client divides its replies into up to 1,024 buckets, and sends a checksum of
+//!    each. The gateway returns the names in the buckets that differ, and those of the nodes that
+//!    are offline. That costs one more round trip.
+//!
+//! For example, `us` knows 5,000 nodes, and 4,999 reply. The client fetches the few names in one
+//! bucket, and finds that `web7.us` is not among its replies. If the discovery has a filter on
+//! facts or classes, the silence of a connected node shows nothing, because it may not match. The
+//! client then sends no checksums.
+//!
+//! Every gateway of a region has its own copy of the list. The copies are usually equal. While they
+//! differ, a node counts as known if any copy has it, so that a gateway with an outdated copy
+//! cannot hide a missed node.
+//!
+//! The other end of this exchange is `shell/names.rs` in the crate `gateway`.
 
 mod fetch;
 mod list;

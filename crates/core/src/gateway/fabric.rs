@@ -1,4 +1,10 @@
 //! The other gateways: links and sessions with them, adverts, routes, and how this gateway leaves.
+//!
+//! Links and topology belong to `Gateway` itself, and not to two of its parts, because they change
+//! each other within one event. An advert can end a session or make a link suspect. That changes
+//! our next advert and the routes, which in turn moves frames and returns credit to peers. Two
+//! parts would pass most of these steps back and forth through `Gateway`. What can be separated has
+//! a type with tests of its own: `Peer`, `Adverts`, `Gossip`, `Roster` and `Routes`.
 
 mod addresses;
 pub(crate) mod advertising;

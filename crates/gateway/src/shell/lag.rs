@@ -3,6 +3,9 @@
 //! Messages wait in the intake while the core is busy. If the intake were full, the gateway would
 //! stop reading, and the broker would disconnect it. That loses the messages of all users, and counts
 //! none of them.
+//!
+//! So a gateway that is behind reads first, and sends more slowly. As a last resort it drops
+//! replies itself, which it can count.
 
 use antiphon_broker::MemoryBudget;
 use antiphon_core::{Event, Lag};

@@ -1,11 +1,26 @@
-//! The end of a discovery before its timeout, once every node that got it has answered.
+//! Ends a discovery before its timeout, once every node that received it has replied.
 //!
-//! The gateways report the [`Attendance`] of each region. If the replies match it, and the client has the
-//! names of the absent nodes, then waiting would not change the result. In any doubt the client gives up
-//! this attempt, and the inquiry continues as if there had been none.
+//! A client normally listens until its timeout, because another reply may always come. To end
+//! sooner, it asks the gateways for each region's [`Attendance`]: the number and a checksum of the
+//! nodes that were subscribed after the discovery had arrived.
+//! `gateway/parts/counting/attendance.rs` in the crate `core` explains why no other node can reply,
+//! and where that proof ends. If the attendance is 30 nodes in `eu` and 20 in `us`, the client can
+//! end at the fiftieth reply.
 //!
-//! The client does not wait for a site that is away if the gateway has dropped the discovery, because no
-//! node there can have got it. It does wait for a site whose links are only quiet, which may still get it.
+//! The invariant is that waiting for the timeout would not have changed the result. So the client
+//! ends only if:
+//!
+//! - the replies from each region match the checksum of its attendance, and there is at least one
+//!   reply;
+//! - the verdict has no doubt; and
+//! - the client has the names of the offline nodes, or the gateways have refused to give them.
+//!
+//! If that cannot be reached, the client gives up the attempt, and the inquiry continues as if
+//! there had been none.
+//!
+//! The client does not wait for a site that is away if the gateway has dropped the discovery,
+//! because no node there can have received it. It does wait for a site whose links are only quiet,
+//! because the discovery may still arrive there.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,7 +1,21 @@
-//! The answer to a client that asks which regions got its request.
+//! Builds the answer to a client that asks which regions have received its request.
 //!
-//! The gateway reports what it remembers. The client decides, because only it sees
-//! the nodes' replies and the answers of all gateways.
+//! The client publishes its question on its own broker, and every gateway there answers from
+//! memory. No single gateway knows the whole story. Suppose that the queue group of `eu` gave a
+//! request to `eu-1`, which sent it to `us`. Only `eu-1` has the receipt. `eu-2` knows that `us`
+//! exists and should get such requests, but has no record of this one. If `eu-1` dies, the answer
+//! of `eu-2` still tells the client that the delivery to `us` is unconfirmed.
+//!
+//! So a gateway reports evidence, and never a verdict: deliveries, obstacles, counts and tallies
+//! for each region that should get the request, and the reasons why other regions should not. The
+//! client decides (crate `reach`), because only it sees the nodes' replies and the answers of all
+//! gateways.
+//!
+//! An answer includes the regions that should get the request but are unreachable. Otherwise, the
+//! client would take a fabric with a lost region for a smaller one, and report success.
+//!
+//! Each answer is complete in itself, so the gateway need not remember what the client already has.
+//! Large answers are compressed instead: see `reach/messages.rs` in the crate `wire`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

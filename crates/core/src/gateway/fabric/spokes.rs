@@ -4,6 +4,8 @@
 //! It also sends them a notice. A spoke accepts that only from its seeds, and only if all of them
 //! agree, because otherwise any region could separate two others. It then neither dials other spokes
 //! nor expects them back, and refuses their links. It keeps this role until a seed contradicts it.
+//!
+//! The cost is that a spoke's halt does not reach the other spokes.
 
 use std::{collections::BTreeSet, time::Duration};
 

@@ -9,6 +9,8 @@
 //! - They leave in the order of their arrival, and never pass a full window as a small request does.
 //! - They never hold credit, which requests need. What finds no room in the queue is dropped.
 //! - They go to the regions that advertise that they want them.
+//!
+//! Cost: each event takes an entry in the account until its receipt arrives.
 
 use std::time::Duration;
 

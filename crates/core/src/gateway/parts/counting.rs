@@ -1,15 +1,49 @@
-//! The count of the replies to a discovery, with which a client proves that it has them all.
+//! Counts the replies to a discovery, so that its client can prove that it has received them all.
 //!
-//! Each gateway notes the senders of the replies that it has [`taken`] from its broker, and which
-//! siblings share its queue [`group`]. The gateway that has sent a discovery keeps it among its
-//! [`searches`]. If the client asks, it sends [`queries`] to the gateways of each region, which report
-//! just before the client's timeout. A [`census`] decides whether these reports leave no gap.
+//! A client does not know how many nodes will reply to a discovery, so it cannot notice a lost
+//! reply by itself. A receipt does not help: it shows that the discovery arrived, not that the
+//! replies returned.
 //!
-//! A client need not wait for these reports if it has the replies of all nodes that can have got its
-//! discovery. [`attendance`] asks each region which these are, and [`checks`] finds out for our own.
+//! # Example
 //!
-//! The count does not depend on how many connections read the replies, as long as a barrier covers all
-//! of them, and the loss of any leads to [`Counting::on_connection_broken`].
+//! A client in `eu` sends a discovery, and the gateway `eu-1` carries it to `us`. The broker of
+//! `us` divides the replies among the members of a queue group: 60 go to `us-1`, and 40 to `us-2`.
+//!
+//! 1. Each gateway notes the senders of the replies that it has [`taken`] from its broker, and
+//!    which siblings share its queue [`group`].
+//! 2. `eu-1` keeps the discovery among its [`searches`]. When the client asks for a count, `eu-1`
+//!    sends [`queries`] to both gateways of `us`. They time their reports to arrive just before the
+//!    client's timeout.
+//! 3. Each report has the number and a checksum of the nodes whose replies that gateway took, and
+//!    names the siblings that shared its queue group.
+//! 4. A [`census`] at `eu-1` decides whether the reports leave a gap. If they do not, the client
+//!    compares them with the replies that it has received.
+//!
+//! # Invariant
+//!
+//! A count is given to the client only if it covers every reply that the region's broker delivered
+//! to the queue group during the search. Suppose that `us-2` dies with its 40 replies. The client
+//! then has exactly the 60 that `us-1` has counted, and would report success. But the report of
+//! `us-1` names `us-2`, whose own report is missing, so the count has a gap.
+//!
+//! A split cluster is a gap too, because the discovery reaches only one side of it. So the gateway
+//! that publishes a discovery pings its siblings through the broker, and its report waits for their
+//! answers: see `parts/siblings/discoveries.rs`.
+//!
+//! The count does not depend on how many connections read the replies. It only requires that a
+//! *barrier*, a round trip to the broker, covers all of them, and that the loss of any leads to
+//! [`Counting::on_connection_broken`].
+//!
+//! # Cost and limits
+//!
+//! Each discovery costs two small messages and a ping for each gateway. A lost count only makes the
+//! client repeat its discovery. Replies to actions are not counted, and neither are those for
+//! clients of release 0.4.0. There, the health of peers decides instead: see
+//! `fabric/peer/health/return_paths.rs`.
+//!
+//! A client need not wait for the count if it has the replies of all nodes that can have received
+//! its discovery. [`attendance`] asks each region which nodes these are, and [`checks`] finds that
+//! out for our own.
 
 mod asking;
 mod attendance;

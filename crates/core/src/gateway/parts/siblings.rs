@@ -1,10 +1,25 @@
-//! The other gateways on our broker: our siblings, and those of natively joined regions.
+//! The other gateways on our broker: our *siblings*, which belong to our region, and the gateways
+//! of regions whose brokers are *natively joined* with ours by NATS's own means.
 //!
-//! The gateway keeps [`records`] of them.
-//! Their [`beacons`] show who they are, and which [`joins`] exist. Silence shows that one of their
-//! [`connections`] is dead, or that the region has two [`clusters`]. The gateway advertises these
-//! [`troubles`]. It also checks that its [`discoveries`] reach the siblings' servers. After a restart, it
-//! looks for the siblings that it has [`remembered`].
+//! Siblings share their work through queue groups, so the broker hands each request or reply to
+//! only one of them. That hides faults. Suppose that the machine of `us-2` loses power. The broker
+//! keeps its connection in the queue groups for minutes, and a share of all replies disappears into
+//! it, while `us-1` and its links look healthy. Or the cluster of `us` splits in two, so that a
+//! request reaches only the nodes on one side.
+//!
+//! So gateways watch each other through the broker itself, and advertise what they find. The
+//! gateway of a client in any region can then warn that replies from `us` may be missing. Silence
+//! alone is not taken for a fault, because a sibling may have left, or may only be busy: the
+//! gateway first pings it through the broker.
+//!
+//! - [`beacons`] are signed messages by which each gateway announces itself on its broker. The
+//!   gateway keeps [`records`] of their senders.
+//! - [`connections`] detects a dead sibling whose connection the broker still holds.
+//! - [`remembered`] looks for such a sibling after a restart, when no beacon or advert names it.
+//! - [`clusters`] detects a sibling that has a link with us, but is not heard on our broker.
+//! - [`discoveries`] checks that each discovery has reached the siblings' servers.
+//! - [`joins`] handles the first moments of a region that shares its broker with another one.
+//! - [`troubles`] collects the faults that the gateway advertises.
 
 mod beacons;
 mod clusters;

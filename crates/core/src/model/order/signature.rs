@@ -3,6 +3,9 @@
 //! A signature counts only while its certificate is valid, and many orders last longer. The driver
 //! examines the signatures of [`crate::Gateway::own_orders`], does the work that this module
 //! chooses, and reports [`crate::Event::OrdersRenewed`].
+//!
+//! Cost: after a certificate is renewed, the orders cross each link again with their new
+//! signatures.
 
 use std::time::Duration;
 

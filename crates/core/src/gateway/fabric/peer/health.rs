@@ -12,6 +12,9 @@
 //!
 //! Each end pings on both connections. On an idle link they share that work, because a ping and its
 //! answer show both ends that a connection works: see [`Peers::ping`].
+//!
+//! The cost of keeping a suspect link is that, if it is dead after all, the messages sent over it
+//! end in doubt.
 
 mod return_paths;
 

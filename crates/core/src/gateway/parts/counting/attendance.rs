@@ -1,8 +1,52 @@
-//! The [`Attendance`] of the regions that got a discovery, with which its client can end early.
+//! Collects the [`Attendance`] of each region: the nodes that can have received a discovery. Once
+//! these have all replied, the client can end its search before the timeout.
 //!
-//! A check counts only if it began after the discovery had got to the broker. On the client's broker, its question
-//! follows the discovery. Other regions are called only once their receipts are here. No message is
-//! repeated, because a client that lacks a result just waits for its timeout.
+//! The region's node list cannot supply that set, because it lags by seconds. The number of
+//! subscribers cannot either, because it stays the same when a new node replaces another. So the
+//! gateways compare the connections that are subscribed at the broker with those in the list.
+//!
+//! # Example
+//!
+//! A client in `eu` sends a discovery, which the gateway `eu-1` carries to `us`. When the receipt
+//! of `us` arrives, `eu-1` sends a *call* to `us-1` and `us-2`. Each checks the servers that it
+//! monitors, and reports their nodes. If these are 100 together, and the client has the replies of
+//! exactly these 100, no further reply can come from `us`.
+//!
+//! # Why that is a proof
+//!
+//! 1. **A check begins only after the discovery has reached the region's broker.** On the client's
+//!    own broker, the client's question follows the discovery. Other regions are called only after
+//!    their receipts have arrived. So every node that was connected when the discovery arrived, and
+//!    still is, appears as a subscriber. An earlier check could miss a node that connects in
+//!    between.
+//! 2. **Each gateway asks the servers that it monitors for their subscribers:** those of the
+//!    discovery and, if the search is for an agent, those of that agent's broadcast and service
+//!    subjects. It *confirms* a server if these are exactly the connections of the connected nodes
+//!    in its list. See `list/attendance.rs` in the crate `nodes`.
+//! 3. **A region is complete** if all its gateways have reported, and they have confirmed their own
+//!    servers and every server to which these have a cluster route. See [`Attendance::of_region`].
+//! 4. **The client compares** the checksum of these nodes with that of its replies. See
+//!    `inquiry/early_end.rs` in the crate `reach`.
+//!
+//! # Sites that are away
+//!
+//! If a site has been away for longer than a frame waits for a route, the gateway drops the
+//! discovery at once (`message/hold.rs`). The site is then *skipped*: its attendance is empty,
+//! because none of its nodes can have received the discovery. Only the gateway's own drop counts
+//! here, because any region can send a receipt that claims one. A site that returns in the meantime
+//! still counts as away for this search.
+//!
+//! # Cost and limits
+//!
+//! The early end takes a second round trip to each region, and a third if the client needs names.
+//! Each gateway gets one call and sends one report. Each server walks through its subscriptions
+//! once, or three times in a search for an agent. Checks run one at a time, serve all waiting
+//! discoveries with the same scope, and take at most a twentieth of the time: see
+//! [`super::checks`]. No message is repeated, because a client that lacks a result just waits for
+//! its timeout.
+//!
+//! The client does not wait for a node that connects after its server was checked, even if a slow
+//! route within the cluster delivers the discovery to that node later.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -1,5 +1,9 @@
 //! The first seconds of a gateway. Its files may be old or missing, so it carries no requests until it
 //! has compared orders and list with the peers that it can link with.
+//!
+//! Otherwise, a gateway that was down while an operator gave a halt would forward the halted
+//! requests. The cost is a wait of up to [`WAIT_MAX`] at each start. A file of orders or of the
+//! list that exists but is damaged is another case: the daemon then refuses to start.
 
 use std::time::Duration;
 

@@ -1,12 +1,22 @@
-//! Guesses about lost answers, from the health of the peers through which they may return.
+//! Estimates whether replies may have been lost, from the health of the peers through which they
+//! can return.
 //!
-//! They serve where answers are not counted: for actions, for clients of 0.4.0, and beside a gateway
-//! that may not answer clients.
+//! This is the fallback where replies are not counted (`parts/counting.rs`): for actions, for
+//! clients of release 0.4.0, and if a gateway on the client's broker is not permitted to answer
+//! clients.
 //!
-//! A receipt shows only that the request has arrived. The answers may take another path: the broker
-//! there hands them to any of its gateways, and their best route may lead through a sibling of this
-//! one. A dead gateway on that path swallows them until its links are given up, which takes longer
-//! than a discovery. So a discovery is accompanied by a ping to each of these peers.
+//! A receipt shows only that the request has arrived. The replies may take another path. Suppose
+//! that `eu-1` sends a request to `us-1`. The broker of `us` hands each reply to any of its
+//! gateways, such as `us-2`, whose best route may lead through `eu-2`. If either of these two has
+//! just died, it swallows replies until its links time out. That takes longer than a discovery, so
+//! the client would end with too few nodes and no warning.
+//!
+//! Therefore the gateway watches its peers in three places: the destination region, its own region,
+//! and the regions in which the route to the destination begins. It sends each of them an extra
+//! ping along with a discovery. If one is *overdue*, or its session has broken since the request
+//! was sent, the client doubts the region.
+//!
+//! This is evidence, not proof: the gateway sees only the health of its own peers.
 
 use std::{collections::BTreeSet, time::Duration};
 
