@@ -1,38 +1,50 @@
-//! The limit on what a link holds: the frames that are sent and not yet acknowledged.
+//! Limits the bytes that are in flight on a link: sent, but not yet acknowledged.
 //!
-//! A frame that is sent has its place in the connection, and every later frame waits for it. So
-//! frames stay in the queues, where requests take turns, until the line can carry them. A line is
-//! busy if it always holds its rate times its round trip. The window is that product with a margin.
+//! Once a frame is written to the connection, every later frame waits behind it. Suppose that
+//! `us-1` writes 25 MB of replies to a 20 Mbit/s WAN link to `eu`. Another user's small reply would
+//! then wait for ten seconds. So frames stay in the gateway's queues, where requests take turns,
+//! until the network can carry them.
 //!
-//! - **Bytes** are those on the wire. A frame counts with its weight until the driver reports how
-//!   well it was compressed.
-//! - **The rate** is measured with each acknowledgement, as TCP's BBR does it. It rises at once,
-//!   falls only while frames wait on the link, and is remembered over pauses.
+//! The invariant is that the link has enough in flight to keep the network busy, and little more.
+//! That amount is the network's rate times its round trip. The *window* is this product with a
+//! margin. With too small a window, bandwidth is wasted; with too large a one, users delay each
+//! other.
+//!
+//! - **Bytes** are those on the wire. A frame counts with its uncompressed weight until the driver
+//!   reports how well it was compressed.
+//! - **The rate** is measured with each acknowledgement, as in TCP's BBR. The estimate rises at
+//!   once. It falls only while the link is *saturated*, which means that frames wait in the
+//!   network, because a low rate otherwise shows only that there was little to send. It is
+//!   remembered over pauses.
 //! - **The round trip** is that of pings, without the delay that our own frames may have caused.
-//!   So the window grows if other traffic fills a queue in the network, but not if our frames do.
+//!   Otherwise, a larger window would lengthen the round trip, which would enlarge the window
+//!   again. The window does grow if other traffic fills a queue in the network.
+//!
+//! *Express* frames, which [`super::turns`] lets pass the backlog, may exceed the window by a
+//! limited amount.
 
 use std::{collections::VecDeque, time::Duration};
 
 use super::turns::Service;
 
-/// The least window of a line that is known to be slow, in bytes.
+/// The smallest window of a link that is known to be slow, in bytes.
 const BYTES_MIN: u64 = 64 << 10;
-/// The least window at the start of a burst, in bytes. TCP starts with a twentieth of it, so the
-/// window does not delay a burst on a line whose rate is unknown or has risen.
+/// The smallest window at the start of a burst, in bytes. TCP starts with a twentieth of it, so the
+/// window does not delay a burst on a link whose rate is unknown or has risen.
 const START_BYTES: u64 = 256 << 10;
 /// Limit on the express frames that are sent beyond the window, in bytes of weight.
 const EXPRESS_BYTES_MAX: u64 = 128 << 10;
-/// Time that frames may wait on a link besides the round trips. It covers late acknowledgements and
-/// busy processors.
+/// Time that frames may spend on a link in addition to the round trips. It allows for delayed
+/// acknowledgements and busy CPUs.
 const SLACK: Duration = Duration::from_millis(100);
-/// Bytes on a link below which our frames do not show how fast the line is, and delay no ping.
+/// The bytes in flight below which our frames neither show the network's rate nor delay a ping.
 const QUIET_BYTES: u64 = BYTES_MIN / 2;
-/// Least time that the line must be full before a lower rate is accepted.
+/// The shortest time for which the link must be saturated before a lower rate is accepted.
 const PERIOD_MIN: Duration = Duration::from_secs(1);
-/// Time without a full line after which the next frames start a new burst.
+/// The time without saturation after which the next frames count as a new burst.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// The frames on the link to one peer, and what is known about the line.
+/// The frames in flight to one peer, and the estimates of the network's rate and round trip.
 ///
 /// Limit: one entry for each frame that the session retains.
 #[derive(Debug, Default)]
@@ -40,7 +52,7 @@ pub(crate) struct SendWindow {
     flights: VecDeque<Flight>,
     /// The bytes of all `flights`.
     in_flight: u64,
-    /// The weight of those `flights` that were sent beyond the window.
+    /// The total weight of the express frames in flight that were sent beyond the window.
     beyond: u64,
     /// The number of the first frame whose compression has not been reported.
     unreported: u64,
@@ -49,20 +61,21 @@ pub(crate) struct SendWindow {
     trip: Option<RoundTrip>,
     /// True if the link held more than [`QUIET_BYTES`] since the last round trip was measured.
     was_busy: bool,
-    /// The time from which the line no longer counts as slow, and [`START_BYTES`] applies again.
+    /// The time from which the link no longer counts as slow, and [`START_BYTES`] applies again.
     slow_until: Duration,
     /// The window that follows from `rate` and `trip`, in bytes.
     measured: u64,
 }
 
-/// A frame that is not acknowledged.
+/// A frame that is sent, and not yet acknowledged.
 #[derive(Debug)]
 struct Flight {
     number: u64,
     bytes: u64,
     /// Its weight if it was sent beyond the window, otherwise 0.
     beyond: u64,
-    /// What had been delivered when it was sent.
+    /// The acknowledged total at the time when the frame was sent. The difference at its
+    /// acknowledgement gives a sample of the rate.
     before: Delivered,
 }
 
@@ -74,8 +87,8 @@ struct Delivered {
     at: Duration,
 }
 
-/// The highest rates that were measured, in bytes per second. A period counts only the time in
-/// which the line is full.
+/// The highest measured rates, in bytes per second: in the current period, in the previous one, and
+/// ever. A period advances only while the link is saturated.
 #[derive(Debug, Default)]
 struct Rate {
     current: u64,
@@ -88,25 +101,26 @@ struct Rate {
 #[derive(Clone, Copy, Debug)]
 struct RoundTrip {
     latest: Duration,
-    /// The round trip that the line would have without our frames.
+    /// The round trip that the network would have without our frames.
     unloaded: Duration,
 }
 
 impl SendWindow {
-    /// Returns true if a frame may be sent now. A frame of any size may be the last one in the
-    /// window.
+    /// Returns true if another frame may be sent now. Its size does not matter, because a frame
+    /// that is larger than the window could otherwise never be sent.
     pub(crate) fn admits(&self, service: Service, now: Duration) -> bool {
         self.in_flight < self.bytes_max(now)
             || (service == Service::Express && self.beyond < EXPRESS_BYTES_MAX)
     }
 
-    /// Returns true if the link holds less than it may on the slowest line.
+    /// Returns true if less is in flight than even the smallest window allows.
     pub(crate) fn is_nearly_empty(&self) -> bool {
         self.in_flight < BYTES_MIN
     }
 
     pub(crate) fn on_sent(&mut self, number: u64, weight: u64, now: Duration) {
         if self.flights.is_empty() {
+            // The idle time before this frame must not count in its sample of the rate.
             self.delivered.at = now;
         }
         let beyond = if self.in_flight < self.bytes_max(now) { 0 } else { weight };
@@ -163,12 +177,14 @@ impl SendWindow {
         let was_busy = std::mem::replace(&mut self.was_busy, self.in_flight > QUIET_BYTES);
         let first = RoundTrip { latest: sample, unloaded: sample };
         let known = self.trip.unwrap_or(first);
-        // A single long round trip is a lost packet, not a longer path.
+        // Use the shorter of the last two samples, because a single long round trip suggests a lost
+        // packet, and not a longer path.
         let trip = sample.min(known.latest);
         let mut unloaded = if was_busy { known.unloaded.min(trip) } else { trip };
-        // If other traffic fills a queue during our transfer, the window shrinks and the round trip
-        // stays long. Only then is it certain that our frames are not the cause: they cannot delay
-        // a ping for longer than the line needs to carry them.
+        // While we send, `unloaded` can only fall, so other traffic that fills a queue would shrink
+        // our window further and further. Once the window is small, our own frames can delay a ping
+        // only by the time that the network needs to carry them. Any further delay is not ours, and
+        // counts as part of the round trip.
         if self.measured <= START_BYTES {
             let held = self.in_flight.max(START_BYTES);
             let ours = Duration::from_millis(scale(held, 1000, self.rate.ever.max(1).into()));
@@ -178,12 +194,13 @@ impl SendWindow {
         self.update();
     }
 
-    /// Returns the round trip of the line without our frames; zero before the first ping.
+    /// Returns the round trip of the network without our frames; zero before the first ping.
     pub(crate) fn round_trip(&self) -> Duration {
         self.trip.map_or(Duration::ZERO, |trip| trip.unloaded)
     }
 
-    /// Forgets the frames of an epoch that has ended, but not what is known about the line.
+    /// Forgets the frames of an epoch that has ended, but keeps the estimates of rate and round
+    /// trip.
     pub(crate) fn clear(&mut self) {
         self.flights.clear();
         self.in_flight = 0;
@@ -195,7 +212,8 @@ impl SendWindow {
         self.measured.max(if now < self.slow_until { BYTES_MIN } else { START_BYTES })
     }
 
-    /// Handles a sample from frames that had to wait, which shows the true rate of the line.
+    /// Handles a sample from frames that had to wait in the network. Only such a sample shows the
+    /// true rate, and so may lower the estimate.
     fn on_line_full(&mut self, rate: u64, lasted: Duration, trip: Duration, now: Duration) {
         self.rate.period += lasted;
         let period_ended = self.rate.period >= PERIOD_MIN.max(trip * 3);
@@ -211,8 +229,9 @@ impl SendWindow {
     fn update(&mut self) {
         let trip = self.round_trip();
         let Rate { current, previous, .. } = self.rate;
-        // TCP doubles its rate with each round trip of its slow start. It needs three round trips
-        // of the rate that has been measured to do that.
+        // During its slow start, TCP doubles its rate with each round trip. While the rate is
+        // rising, the window must be three round trips of the measured rate, or it would hold TCP
+        // back.
         let is_rising = current > previous.saturating_add(previous / 4);
         let time = if is_rising { trip * 3 } else { trip * 3 / 2 } + SLACK;
         self.measured =

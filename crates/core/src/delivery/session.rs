@@ -1,11 +1,24 @@
-//! Sessions. The frames of each direction between two gateways are numbered, acknowledged and
-//! retained, so that a reconnect neither loses nor repeats frames.
+//! Sessions, which let a link reconnect without losing or repeating frames.
 //!
-//! A sending direction is divided into *epochs*. Within an epoch, the receiver accepts only the
-//! next number. When a link comes up again, the sender offers its epoch. If the receiver knows the
-//! epoch, it answers with the number that it expects, and the sender repeats everything from there.
-//! If the receiver does not know it, because it restarted or has forgotten the session, the
-//! unacknowledged frames are in doubt and a new epoch begins.
+//! When a connection breaks, the sender does not know which of its last frames have arrived.
+//! Sending them all again could run a request twice, and sending none would lose messages at every
+//! interruption. So the frames of each direction are numbered, and the sender retains each one
+//! until it is acknowledged.
+//!
+//! For example, `eu-1` has sent frames 0 to 9, and has acknowledgements up to 5, when the link to
+//! `us-1` breaks. On the new link, it offers its *epoch*, the id of this run of numbers. `us-1`
+//! answers that it expects frame 8, so `eu-1` repeats 8 and 9.
+//!
+//! If `us-1` has restarted or has forgotten the session, it does not know the epoch. Nothing then
+//! shows whether it has published frames 6 to 9. They are counted as in doubt and never sent again,
+//! and a new epoch begins.
+//!
+//! The invariant is that, within an epoch, the receiver accepts only the next number. So it handles
+//! each frame at most once.
+//!
+//! A session also protects the receiver's memory. Each frame has a *weight*, which is roughly its
+//! size in bytes. The receiver grants *credit* for a total weight, and grants more as it passes
+//! frames on. This is separate from [`super::send_window`], which limits what is in the network.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -29,7 +42,8 @@ pub(crate) struct Outbox {
     base: u64,
     retained: VecDeque<Sequenced<Arc<Frame>>>,
     retained_weight: u64,
-    /// The total weight sent in this epoch, and the total weight granted.
+    /// The total weight sent in this epoch. It never exceeds `granted`, the total that the receiver
+    /// has allowed.
     sent: u64,
     granted: u64,
     /// The number of frames sent again, in all epochs.
@@ -117,7 +131,8 @@ impl Outbox {
     }
 
     /// Handles the receiver's answer to [`Outbox::open`]. Returns the frames to send again, in
-    /// order, or `None` if the receiver does not know the epoch.
+    /// order, or `None` if the receiver does not know the epoch. The caller must then call
+    /// [`Outbox::abandon`].
     pub(crate) fn on_accept(
         &mut self,
         accept: Accept,
@@ -140,6 +155,7 @@ impl Outbox {
         old.retained.into_iter().map(|sent| sent.frame).collect()
     }
 
+    /// Discards the retained frames whose numbers are below `next`, because the receiver has them.
     fn progress(&mut self, next: u64) -> Result<(), Breach> {
         if next > self.next {
             return Err(Breach("acknowledged frames that were never sent"));
@@ -160,7 +176,8 @@ pub(crate) struct Inbox {
     /// The only number that is accepted next.
     next: u64,
     window: u64,
-    /// The total weight received in this epoch, and the total weight processed.
+    /// The total weight received in this epoch. `released` is the part of it that has been passed
+    /// on or dropped.
     received: u64,
     released: u64,
     /// The last acknowledgement sent to the peer.
@@ -195,12 +212,14 @@ impl Inbox {
         self.next
     }
 
+    /// Returns the answer to a sender that opens or resumes this epoch.
     pub(crate) fn accept(&mut self) -> Accept {
         let ack = self.ack();
         Accept { epoch: ack.epoch, next: Some(ack.next), granted: ack.granted }
     }
 
-    /// Checks the number and the weight of a frame that arrived.
+    /// Checks the number and the weight of a frame that has arrived. If it is accepted, its
+    /// acknowledgement must be sent by `due`.
     pub(crate) fn on_frame(
         &mut self,
         epoch: Epoch,
@@ -227,13 +246,15 @@ impl Inbox {
         self.window = window;
     }
 
-    /// Returns credit for a frame that was queued, published or dropped.
+    /// Frees the credit of a frame that was queued, published or dropped. The peer must be notified
+    /// by `due`.
     pub(crate) fn release(&mut self, weight: u64, due: Duration) {
         self.released += weight;
         self.ack_due.get_or_insert(due);
     }
 
-    /// Returns the time when [`Inbox::ack`] should be sent.
+    /// Returns the latest time at which [`Inbox::ack`] should be sent. Unlike [`Inbox::next_ack`],
+    /// it ignores whether the sender is short of credit.
     pub(crate) fn ack_due(&self) -> Option<Duration> {
         self.ack_due
     }
@@ -244,12 +265,14 @@ impl Inbox {
         self.ack_due.map(|due| if self.is_urgent() { due.min(now) } else { due })
     }
 
-    /// Returns true if a quarter of the window is free and the peer does not know it.
+    /// Returns true if at least a quarter of the window has been freed since the last
+    /// acknowledgement.
     fn is_urgent(&self) -> bool {
         self.granted() - self.last_ack.granted >= self.window / 4
     }
 
-    /// Returns the total weight that the peer may send. A smaller window takes no credit back.
+    /// Returns the total weight that the peer may send in this epoch. It never decreases, even if
+    /// the window shrinks, because the peer may already have used its credit.
     fn granted(&self) -> u64 {
         (self.released + self.window).max(self.last_ack.granted)
     }

@@ -1,8 +1,30 @@
-//! The comparison of shared entries with one peer. The list of regions and the orders both use it.
+//! Synchronises a set of signed entries with one peer. The list of regions and the orders both use
+//! it.
 //!
-//! Both ends send a checksum of all their entries. If these differ, each offers a checksum for each
-//! key, and the other requests the entries that it lacks. A later change is offered in the same way.
-//! Nothing is sent while nothing changes, unless an end has refused an entry: it then tries again.
+//! Sending each change once is not enough: a peer may be down at that moment, or restart with an
+//! old file. Sending all entries regularly would load idle links. So peers compare checksums when
+//! their link comes up, and transfer only the entries that differ. Entries are grouped by a *key*,
+//! such as their region, and those with one key travel together.
+//!
+//! For example, `us-1` was down while `eu` gave a halt:
+//!
+//! ```text
+//!  eu-1                                      us-1
+//!   │◀───────────── Summary ──────────────────▶│  one checksum of all entries; they differ
+//!   │◀────────────── Offer ───────────────────▶│  a checksum for each key
+//!   │◀────────────── Want ─────────────────────│  the keys whose checksums differ from its own
+//!   │────────────── Entries ──────────────────▶│
+//! ```
+//!
+//! A later change is announced with an offer of its key. While nothing changes, nothing is sent.
+//!
+//! The invariant is that a difference does not last unnoticed. If this gateway refuses an entry,
+//! for example because it cannot verify it, it requests the entry again with growing pauses. After
+//! [`PATIENCE`], it reports the difference as a fault. Otherwise, two gateways could enforce
+//! different halts while both looked healthy.
+//!
+//! A small message from the peer can cause much work here, so answers are rate-limited. Each answer
+//! has a cost, expressed as a time, and the peer's budget refills in real time.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,33 +36,34 @@ use crate::model::{
     hash::fnv1a,
 };
 
-/// The time that a peer can save up for answers. It earns time as it passes.
+/// The size of a peer's budget: the total cost of the answers that it can get in one burst.
 const SAVED_MAX: Duration = Duration::from_secs(16);
-/// The cost of an answer to a summary, which takes a pass over all entries.
+/// The cost of handling a summary, which takes a pass over all entries.
 const SUMMARY_COST: Duration = Duration::from_secs(1);
-/// The least cost of the entries with one key. Each byte costs another microsecond.
+/// The base cost of sending the entries with one key. Each byte costs another microsecond.
 const ENTRIES_COST: Duration = Duration::from_millis(1);
-/// The time after which a difference is a fault.
+/// The time after which missing entries are reported as a fault.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// The least and the longest pause before refused entries are requested again.
+/// The shortest and the longest pause before refused entries are requested again.
 const RETRY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
 /// Limit on the differences that are remembered for one peer. Further ones are neither reported nor
 /// tried again until the next summary.
 const LACKING_MAX: usize = 256;
 
-/// The entries that this gateway has for one peer.
+/// This gateway's entries, as far as one peer may get them.
 pub(crate) trait Replica {
     type Key: Clone + Ord;
     type Entry;
     /// The number of keys to request at a time; at most [`WANTED_MAX`].
     const WINDOW: usize = WANTED_MAX;
 
-    /// Returns false while the entries are not complete. Peers then get none.
+    /// Returns false while this gateway does not have a complete set of entries. It then sends
+    /// neither a checksum nor a full offer.
     fn is_whole(&self) -> bool;
     fn keys(&self) -> impl Iterator<Item = &Self::Key>;
     /// Returns a checksum of the entries with this key, or `None` if there are none.
     fn checksum(&self, key: &Self::Key) -> Option<u64>;
-    /// Returns true if entries with this checksum are known to add nothing.
+    /// Returns true if the peer's entries with this key and checksum would add nothing to ours.
     fn has(&self, key: &Self::Key, checksum: u64) -> bool {
         self.checksum(key) == Some(checksum)
     }
@@ -51,24 +74,28 @@ pub(crate) trait Replica {
 
 type Message<R> = ComparisonMessage<<R as Replica>::Key, <R as Replica>::Entry>;
 
-/// The state of the comparison on one link. [`Self::poll`] must follow each change.
+/// The state of the comparison with one peer. Call [`Self::poll`] after each change, to get the
+/// messages to send.
 #[derive(Debug)]
 pub(crate) struct Comparison<K> {
     peer: PeerState,
-    /// The last summary that this gateway has sent.
+    /// The last summary that this gateway has sent, if any. The inner value is `None` if our
+    /// entries were not complete.
     sent: Option<Option<u64>>,
     is_summary_due: bool,
     is_offer_due: bool,
-    /// The keys to offer. Limit: our keys.
+    /// The keys that have changed, and are still to be offered. Limit: our keys.
     changed: BTreeSet<K>,
-    /// The keys whose entries the peer gets next. Limit: twice [`WANTED_MAX`].
+    /// The keys that the peer has requested, and whose entries are still to be sent. Limit: twice
+    /// [`WANTED_MAX`].
     owed: BTreeSet<K>,
-    /// The offered keys that are not requested yet, with their checksums. Limit: [`OFFERED_MAX`].
+    /// The keys that the peer has offered, and that are not requested yet, with their checksums.
+    /// Limit: [`OFFERED_MAX`].
     offered: BTreeMap<K, u64>,
     /// The keys whose entries are on their way or were refused. Limit: [`LACKING_MAX`] refused ones,
     /// and [`WANTED_MAX`] more.
     lacking: BTreeMap<K, Lack>,
-    /// When the peer will have earned the answers that it has got.
+    /// The time at which the peer's budget will be full again.
     earned: Duration,
 }
 
@@ -77,9 +104,9 @@ pub(crate) struct Comparison<K> {
 enum PeerState {
     /// The peer has sent no summary. It uses no list, or its release exchanges no orders.
     Silent,
-    /// This summary has arrived, and is not answered yet.
+    /// The peer has sent this summary, which is not yet compared with ours.
     Summarised(Option<u64>),
-    /// The summary differs from ours, so an offer follows.
+    /// The peer's summary differs from ours, so the peer will send an offer.
     Differs,
     /// The peer has nothing that this gateway lacks.
     Equal,
@@ -87,15 +114,15 @@ enum PeerState {
     Offered,
 }
 
-/// Entries that the peer has, and this gateway does not.
+/// The entries with one key that the peer has, and that this gateway has requested or refused.
 #[derive(Debug)]
 struct Lack {
-    /// Their checksum, if the peer has offered them.
+    /// The checksum in the peer's offer; `None` if the peer sent the entries without an offer.
     checksum: Option<u64>,
     since: Duration,
-    /// The reason why they were last refused.
+    /// The reason why this gateway last refused the entries.
     refusal: Option<String>,
-    /// When they are requested again; `None` while they are on their way.
+    /// The time at which to request the entries again; `None` while a request is open.
     retry_at: Option<Duration>,
 }
 
@@ -116,7 +143,8 @@ impl<K> Default for Comparison<K> {
 }
 
 impl<K: Clone + Ord> Comparison<K> {
-    /// Returns true if the peer compares these entries too.
+    /// Returns true if the peer takes part in the comparison, which its first summary or full offer
+    /// shows.
     pub(crate) fn is_open(&self) -> bool {
         self.peer != PeerState::Silent
     }
@@ -140,10 +168,12 @@ impl<K: Clone + Ord> Comparison<K> {
         self.lacking.values().any(|lack| lack.refusal.is_some())
     }
 
-    /// Sends a summary, so that the peer offers all its entries if they differ from ours.
+    /// Starts or restarts the comparison. The peer offers all its entries if our summary differs
+    /// from its own.
     pub(crate) fn ask(&mut self) {
         self.is_summary_due = true;
-        // The peer sends no second summary, and expects an offer if ours differs.
+        // On a restart, the peer does not send its summary again, which is what normally triggers
+        // our offer. It still expects an offer if the summaries differ.
         if self.sent.is_some() {
             self.offer_all();
         }
@@ -173,10 +203,12 @@ impl<K: Clone + Ord> Comparison<K> {
             ComparisonMessage::Summary(theirs) => self.peer = PeerState::Summarised(theirs),
             ComparisonMessage::Offer { keys, is_whole } => {
                 if is_whole {
-                    // The peer's summary may still wait for its answer.
+                    // The peer's summary may still be waiting for the budget. Its state is
+                    // overwritten here, so our own offer must be scheduled now.
                     self.is_offer_due |= matches!(self.peer, PeerState::Summarised(_));
                     self.peer = PeerState::Offered;
-                    // The peer no longer has what it leaves out. A request is answered in any case.
+                    // Stop retrying the keys that the peer no longer has. Open requests stay,
+                    // because the peer answers every request.
                     let has: BTreeSet<&K> = keys.iter().map(|(key, _)| key).collect();
                     self.lacking.retain(|key, lack| lack.retry_at.is_none() || has.contains(key));
                 }
@@ -192,11 +224,13 @@ impl<K: Clone + Ord> Comparison<K> {
         None
     }
 
-    /// Notes that entries have arrived, with the reason if this gateway has refused one of them.
+    /// Records that the entries with a key have arrived. `refusal` is the reason if this gateway
+    /// has refused one of them.
     pub(crate) fn on_merged(&mut self, key: K, refusal: Option<String>, now: Duration) {
         let known = self.lacking.remove(&key);
         if refusal.is_some() && self.lacking.len() < LACKING_MAX {
             let (checksum, since) = known.map_or((None, now), |lack| (lack.checksum, lack.since));
+            // The pause is as long as the difference has lasted, so it doubles with each attempt.
             let retry_at = Some(now + now.saturating_sub(since).clamp(RETRY.0, RETRY.1));
             self.lacking.insert(key, Lack { checksum, since, refusal, retry_at });
         }
@@ -234,7 +268,8 @@ impl<K: Clone + Ord> Comparison<K> {
         retry.into_iter().chain(waits.then(|| self.earned_at())).min()
     }
 
-    /// Returns the keys whose entries this gateway has lacked for too long, each with the reason.
+    /// Returns the keys whose entries have been missing for [`PATIENCE`] or longer, each with the
+    /// reason.
     pub(crate) fn differences<'a, R: Replica<Key = K>>(
         &'a self,
         ours: &'a R,
@@ -256,7 +291,7 @@ impl<K: Clone + Ord> Comparison<K> {
         self.lacking.values().any(|lack| lack.retry_at.is_none())
     }
 
-    /// Returns the time from which the peer may get another answer.
+    /// Returns the time from which the peer's budget allows another answer.
     fn earned_at(&self) -> Duration {
         self.earned.saturating_sub(SAVED_MAX)
     }
@@ -265,14 +300,16 @@ impl<K: Clone + Ord> Comparison<K> {
         self.earned = self.earned.max(now) + cost;
     }
 
-    /// Answers the peer's summary, and adds our summary and our whole offer if they are due.
+    /// Compares the peer's summary with ours, and adds our summary and our full offer to `messages`
+    /// if they are due.
     fn summarise<R: Replica<Key = K>>(&mut self, ours: &R, messages: &mut Vec<Message<R>>) {
         let keys = checksums(ours, ours.keys());
         let bytes: Vec<u8> = keys.iter().flat_map(|(_, sum)| sum.to_be_bytes()).collect();
         let summary = ours.is_whole().then(|| fnv1a(&bytes));
         if let PeerState::Summarised(theirs) = self.peer {
             self.is_offer_due |= theirs != summary;
-            // The peer may have seen an older summary of ours, and would wait for an offer.
+            // The two sets are equal now, but the peer has seen an older summary of ours. Without
+            // the new one, it would wait for an offer that never comes.
             self.is_summary_due |=
                 theirs == summary && self.sent.is_some_and(|sent| sent != summary);
             let has_nothing = theirs.is_none() || theirs == summary || Some(theirs) == self.sent;

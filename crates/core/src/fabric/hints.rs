@@ -1,5 +1,29 @@
-//! Hints: which identities, agents and services are in which region. Those of our region are read
-//! from its brokers, the others come from adverts.
+//! Hints: compact summaries of which nodes, agents and services are in which region.
+//!
+//! A client that addresses one node publishes on a subject with the node's name, which does not say
+//! where the node is. Without hints, every region would get that request. Exchanging full lists of
+//! names would make each gateway's memory grow with the whole fleet. So each region advertises a
+//! *filter* of its node names (Choria's *identities*), with about ten bits for each. Like a Bloom
+//! filter, it always matches its members, and matches fewer than one in a hundred other names.
+//!
+//! For example, a client in `eu` addresses `web7.us`. The filter of `us` matches, and that of `ap`
+//! does not, so only `us` gets the request.
+//!
+//! The invariant is that hints may save traffic, but must never keep a request from a connected
+//! node. Three rules ensure that:
+//!
+//! - Hints rule a region out only if they are *complete*, which means that a gateway there has
+//!   recently read the subscriptions of all its servers. A *reading* is one such poll of the
+//!   broker's monitoring endpoints. After a broker's restart, nodes take a while to reconnect, and
+//!   readings do not count as complete until then ([`settling`]).
+//! - If no region lists the node, all regions get the request, because the node may be newer than
+//!   their hints (`gateway/message/prune.rs`).
+//! - If the filter of `us` matched by chance, its receipt reports that it lacks the node. The
+//!   request then goes to the regions that were left out (`gateway/message/fallback.rs`).
+//!
+//! [`local`] has the exact hints of our own region, and [`layout`] divides them into adverts.
+//! [`store`] has the advertised hints of all gateways. [`duplicates`] uses them to find node names
+//! that exist in two regions.
 
 mod duplicates;
 mod layout;

@@ -1,6 +1,26 @@
-//! The other regions that have joined, or that the configuration names. They stay here after their
-//! adverts have expired, so that messages for them are still counted. `gateway/fabric/expected.rs`
-//! supplies the evidence about their states.
+//! The regions that this gateway expects to reach, and since when and why any of them is absent.
+//!
+//! Adverts describe only the regions that can be reached. When `ap` is cut off, its adverts expire
+//! within minutes. If the gateways in `eu` then forgot it, a command for the whole fleet would
+//! reach `eu` and `us`, and report success. So the roster remembers every region that has joined or
+//! that the configuration names, together with its *offer*, which lists its collectives. Requests
+//! for `ap` are then still counted as dropped, and clients are told that `ap` is missing. The
+//! roster is stored, and survives a restart.
+//!
+//! An absent region is in one of two states:
+//!
+//! - It is *away* if it is a site that may be switched off, and its allowed time has not passed.
+//!   That is not a fault.
+//! - Otherwise, it is *lost*. A site is lost too if there is evidence that it is running, or if a
+//!   hub loses all its sites at once, which points to an outage at the hub.
+//!
+//! The invariant is that being unreachable does not make a region disappear unnoticed. An absent
+//! *member*, which is a region that the configuration or the signed list names, stays until an
+//! operator removes it. Any other region stays for [`LOST_FOR`], unless it has shut down cleanly.
+//!
+//! Only a site's own hub can tell whether the site is away, so other regions adopt what that hub
+//! advertises. [`roles`] limits which regions a hub can excuse in this way.
+//! `gateway/fabric/expected.rs` supplies the evidence from routes and links.
 
 mod configured;
 mod roles;
@@ -23,34 +43,38 @@ const HOUR_SECS: u64 = 3600;
 /// Time for which a lost gateway, or a lost region that is not a member, is expected back: a long
 /// weekend.
 pub(crate) const LOST_FOR: Duration = Duration::from_secs(72 * HOUR_SECS);
-/// Time for which a refused link shows that a site runs. It spans several dials.
+/// Time for which a refused link counts as evidence that a site is running. It spans several of the
+/// site's attempts to dial.
 const REFUSED_FOR: Duration = Duration::from_secs(300);
 /// Time within which the loss of all sites counts as one outage.
 const OUTAGE_SPAN: Duration = Duration::from_secs(60);
-/// Time after which a link shows that a site runs, even if none of its adverts has been accepted.
+/// Time after which a link counts as evidence that a site is running, even if none of its adverts
+/// has been accepted.
 pub(crate) const LINKED_AFTER: Duration = Duration::from_secs(10);
 
 /// The absences that other hubs advertise for their spokes.
 type Claims = BTreeMap<RegionId, Absence>;
 
-/// The expected regions.
+/// The regions that this gateway expects to reach.
 ///
-/// Limit: `regions_max`. A further region displaces an absent one, first the spokes of other hubs.
+/// Limit: `regions_max`. Beyond it, a new region replaces an absent one, preferably a spoke of
+/// another hub.
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
     regions: BTreeMap<RegionId, Expected>,
     regions_max: usize,
-    /// The regions that an operator has just forgotten, with the date of their last advert. Peers still
-    /// hold those adverts.
+    /// The regions that an operator has just forgotten, each with the date of its last advert.
+    /// Peers still have those adverts, which must not bring the region back.
     forgotten: ExpiringMap<RegionId, Option<Duration>>,
     roles: Roles,
-    /// The time from which the hub has lost all its sites together, since 1970-01-01 UTC.
+    /// The start of an outage in which this hub has lost all its sites, since 1970-01-01 UTC.
     outage: Option<Duration>,
-    /// The time of the next review, even if no route changes.
+    /// The time at which [`Self::review`] is due, even if no route changes.
     due: Option<Duration>,
 }
 
-/// One region. Only the [`Roster`] changes it. See [`ExpectedRegion`] for the fields that both have.
+/// The roster's knowledge of one region. See [`ExpectedRegion`], its stored form, for the fields
+/// that both have.
 #[derive(Debug, Default)]
 pub(crate) struct Expected {
     pub(crate) gateways: BTreeSet<GatewayId>,
@@ -63,19 +87,24 @@ pub(crate) struct Expected {
     /// True while a hub that this gateway reaches advertises the absence.
     pub(crate) is_claimed: bool,
     is_named: bool,
-    /// True if it has been the region of a seed.
+    /// True if one of our seeds belongs or belonged to this region.
     was_seed: bool,
-    /// True if only the configuration shows that it exists. Its offer is then assumed.
+    /// True if the region has never joined, and is known only from the configuration. It is then
+    /// assumed to have all our collectives.
     pub(crate) is_only_named: bool,
     advertised_sites: Spokes,
-    /// When this process saw the absence begin. Its date follows a clock that is corrected.
+    /// The time at which this process saw the absence begin. It includes the monotonic time, so
+    /// that the date can be corrected if the wall clock jumps.
     began: Option<Now>,
-    /// The time from which this process has seen it away and without a working link, on the monotonic
-    /// clock. The date of the absence may come from a hub's clock, or from before a restart.
+    /// The time since which this process has seen the region away and without a working link, on
+    /// the monotonic clock. The date in `absence` cannot serve here, because it may come from a
+    /// hub's clock, or from before a restart.
     pub(crate) away_from: Option<Duration>,
-    /// When an absent region is given up unless it is a member, on the monotonic clock.
+    /// The time at which an absent region is no longer expected unless it is a member, on the
+    /// monotonic clock.
     until: Duration,
-    /// The time until which its last refused link counts, on the monotonic clock.
+    /// The time until which its last refused link counts as evidence that it is running, on the
+    /// monotonic clock.
     pub(crate) refused_until: Duration,
 }
 
@@ -117,7 +146,8 @@ impl Roster {
         self.due = Some(now);
     }
 
-    /// Keeps what the gateways of a region advertise. Returns true if they are its first ones.
+    /// Stores the gateways and the offer that a region advertises. Returns true if none of its
+    /// gateways was known before.
     pub(crate) fn on_advertised(&mut self, region: &RegionId, new: Expected) -> bool {
         if new.gateways.is_empty() {
             return false;
@@ -131,6 +161,7 @@ impl Roster {
         std::mem::replace(&mut known.gateways, new.gateways).is_empty()
     }
 
+    /// Records that a link from a region was refused, which shows that the region is running.
     pub(crate) fn on_refused(&mut self, region: &RegionId, now: Duration) {
         let Some(expected) = self.enter(region) else { return };
         if std::mem::replace(&mut expected.refused_until, now + REFUSED_FOR) <= now {
@@ -138,7 +169,8 @@ impl Roster {
         }
     }
 
-    /// Removes a region. For the given time, its adverts up to the date `newest` do not bring it back.
+    /// Removes a region at an operator's request. During `time`, its adverts up to the date
+    /// `newest` do not bring it back.
     pub(crate) fn forget(
         &mut self,
         region: RegionId,
@@ -163,11 +195,13 @@ impl Roster {
         }
     }
 
-    /// Handles another hub that has a link with a region, and names it as its spoke.
+    /// Handles the advert of another hub that has a link with a region, and names that region as
+    /// its spoke.
     pub(crate) fn on_named_as_spoke(&mut self, region: &RegionId, hub: RegionId, conduct: Conduct) {
         let Some(expected) = self.regions.get_mut(region) else { return };
         let is_site = self.roles.on_named(region, &hub, conduct);
-        // A site that keeps silent on its link with this gateway is not excused here either.
+        // A site that has a link with this gateway, but does not report there that it is a spoke,
+        // keeps its role. But its hub can no longer excuse its absence.
         if is_site && matches!(conduct, Conduct::Unknown | Conduct::Agrees) {
             expected.hubs.insert(hub);
         } else {
@@ -175,7 +209,8 @@ impl Roster {
         }
     }
 
-    /// Takes the absent spokes that other hubs advertise, each with its hub. Returns those that count.
+    /// Handles the absent spokes that other hubs advertise, each with its hub. Returns the absences
+    /// that this gateway accepts: those reported by a known hub of the site.
     pub(crate) fn on_claims(&mut self, absent: Vec<(RegionId, ExpectedRegion)>) -> Claims {
         let mut claims = BTreeMap::new();
         for (hub, ExpectedRegion { region, offer, absence, .. }) in absent {
@@ -194,7 +229,8 @@ impl Roster {
                     Expected { offer, hubs, absence, ..Expected::default() },
                 );
             }
-            // One gateway that finds a site lost is enough: only that one may have refused it.
+            // If hubs disagree, lost wins over away. Only one of them may have refused the site's
+            // link, and so know that the site is running.
             if self.regions.get(&region).is_some_and(|expected| expected.hubs.contains(&hub))
                 && claims.get(&region).is_none_or(|other: &Absence| other.is_away)
                 && let Some(absence) = absence
@@ -205,7 +241,8 @@ impl Roster {
         claims
     }
 
-    /// Decides about the state of each region, and removes those that are no longer expected.
+    /// Recomputes whether each region is reached, away or lost, and removes those that are no
+    /// longer expected. `unreached` has all regions without a working route.
     pub(crate) fn review(
         &mut self,
         unreached: &BTreeMap<RegionId, Unreached>,
@@ -219,7 +256,8 @@ impl Roster {
                 ended.insert(region.clone());
             }
         }
-        // A lost hub cannot say whether it still expects its sites, so they stay as long as it does.
+        // A lost hub cannot report whether it still expects its sites, so they stay in the roster
+        // for as long as the hub does.
         let is_missed = |region: &RegionId| {
             unreached.get(region).is_some_and(|signs| signs.is_wanted && !signs.is_gone)
         };
@@ -246,15 +284,17 @@ impl Roster {
             it.absence = Some(Absence { is_away, ..absence });
             it.away_from = (is_away && !signs.is_linked).then(|| it.away_from.unwrap_or(now.mono));
             let ends = [now.mono.saturating_add(left), it.until, it.refused_until];
-            // No route changes when such a link has lasted, or ends.
+            // A link becomes evidence after `LINKED_AFTER`, and may end before that. Neither
+            // changes a route, so only a timer triggers the next call.
             let link = signs.is_linked.then(|| now.mono + LINKED_AFTER);
             self.due =
                 ends.into_iter().filter(|end| *end > now.mono).chain(link).chain(self.due).min();
         }
     }
 
-    /// Returns the beginning of the last minute in which this hub had a site, if it has lost several
-    /// then, has none left, and the last one did not stop in order.
+    /// Returns the start of an outage, if this hub has lost all its sites in a way that suggests a
+    /// fault at the hub. That is the case if several vanished within the last [`OUTAGE_SPAN`] in
+    /// which it had any, and the last one did not shut down cleanly.
     fn find_outage(&self, config: &Config) -> Option<Duration> {
         let spokes = self.iter().filter(|(region, _)| config.spokes.contains(region));
         let absences =
@@ -277,7 +317,8 @@ impl Roster {
         Some(self.regions.entry(region.clone()).or_default())
     }
 
-    /// Adds a region from the stored file or from a sibling. Of two absences, the later one counts.
+    /// Adds a region from the stored file or from a sibling. If the region is already known as
+    /// absent, an absence with an observed cause wins, and then the later one.
     pub(crate) fn merge(&mut self, other: ExpectedRegion, now: Now) {
         self.roles.restore(&other);
         if other.is_forgotten() {
@@ -324,7 +365,9 @@ impl Roster {
         self.wake(now);
     }
 
-    /// Returns the spokes of other hubs. A region ceases to be one if `is_peer` of it and its hub holds.
+    /// Updates which regions are sites of other hubs, and returns them. A region stops being one if
+    /// `is_peer(region, hub)` returns true, which means that the hub now advertises an ordinary
+    /// link with it.
     pub(super) fn review_sites(
         &mut self,
         is_peer: impl Fn(&RegionId, &RegionId) -> bool,
@@ -372,8 +415,9 @@ impl Roster {
         self.regions.iter().filter(|(_, it)| it.absence.is_some())
     }
 
-    /// Returns the regions whose adverts may be incomplete. The route to a region that was absent can
-    /// return before its offer does.
+    /// Returns the regions for which the remembered offer has to be used, because their adverts may
+    /// be incomplete. These include regions that have just returned, whose route can arrive before
+    /// their offer.
     pub(crate) fn remembered(&self) -> impl Iterator<Item = (&RegionId, &Expected)> + Clone {
         self.regions.iter().filter(|(_, it)| it.absence.is_some() || !it.is_offer_current)
     }
@@ -390,7 +434,8 @@ impl Roster {
 }
 
 impl Expected {
-    /// Updates the absence. Returns false if the region is no longer expected.
+    /// Updates the region's absence from the evidence, which is `None` if the region is reached,
+    /// and from its hub's report. Returns false if the region is no longer expected.
     fn review(&mut self, signs: Option<&Unreached>, claim: Option<&Absence>, now: Now) -> bool {
         self.is_claimed = claim.is_some();
         let Some(&Unreached { cause, has_adverts, is_member, is_gone, .. }) = signs else {
@@ -403,21 +448,26 @@ impl Expected {
         if before.is_none() {
             (self.until, self.began) = (now.mono + LOST_FOR, Some(now));
         } else if has_adverts && self.until <= now.mono {
-            // A site that was only known from its hub's report has no time yet. If it returns and no
-            // route leads there, the hub stops reporting it, and it would be forgotten with its adverts.
+            // A site that was known only from its hub's report has no deadline yet. If it returns
+            // while no route leads there, its hub stops reporting it. Without a new deadline, it
+            // would be forgotten as soon as its adverts expire.
             self.until = now.mono + LOST_FOR;
         }
         let new = new_absence(cause, now);
         let began = self.began.map(|began| Duration::from_secs(now.date_of(began).as_secs()));
         let own = Absence { since: began.unwrap_or(before.unwrap_or(new).since), ..new };
+        // The hub's report wins, unless we have our own evidence that the site is running.
         self.absence = Some(claim.copied().filter(|_| !runs(cause)).unwrap_or(own));
         let is_spoke = !self.hubs.is_empty();
-        // An earlier stop may be a sibling's report about a member whose list is still to arrive.
+        // A clean shutdown counts as leaving only when it is new, or for a seed's region. One that
+        // was already recorded may come from a sibling, and concern a member that we will only
+        // recognise once the signed list has arrived.
         let has_stopped = cause == AbsenceCause::Stopped
             && (self.was_seed || before.is_none_or(|before| before.cause != cause));
         let has_left = !is_spoke && (has_stopped || self.gateways.is_empty());
         let is_awaited = !has_left && (has_adverts || now.mono < self.until);
-        // A refused certificate can name any region, so that does not count as joining.
+        // A refused link can add an entry, but its certificate can name any region. So that alone
+        // does not count as having joined.
         let has_joined = !self.gateways.is_empty() || !self.offer.collectives.is_empty();
         let is_due = (has_joined || self.is_only_named || runs(cause)) && is_member;
         !is_gone && (is_awaited || self.is_claimed || is_due)
@@ -428,7 +478,7 @@ fn new_absence(cause: AbsenceCause, now: Now) -> Absence {
     Absence { since: Duration::from_secs(now.unix.as_secs()), cause, is_away: false }
 }
 
-/// Returns true if a region that is absent for this cause is not switched off.
+/// Returns true if this cause of an absence shows that the region is running, and not switched off.
 fn runs(cause: AbsenceCause) -> bool {
     matches!(cause, AbsenceCause::Running | AbsenceCause::Refused)
 }

@@ -1,15 +1,28 @@
-//! Shortest paths, computed from the adverts. The vertices are gateways. The destinations are
-//! regions, where any usable gateway will do, and for replies single gateways.
+//! Computes shortest paths from the adverts, as a link-state protocol does.
 //!
-//! The origin of a frame determines which gateways may pass it on: those of the region where it was
-//! created (siblings carry each other's traffic), those of the destination region, and those of
-//! regions that allow transit. For one origin, this set is the same at every gateway. Tables
-//! computed from the same adverts therefore agree, and next hops cannot form a loop.
+//! The vertices are gateways. A request's destination is a region, where any usable gateway will
+//! do. A reply's preferred destination is a single gateway.
+//!
+//! Unlike in IP routing, the destination alone does not determine the path, because a region can
+//! refuse to carry *transit*. Suppose that `eu` and `ap` are linked only with `us`, which refuses.
+//! A gateway of `us` may send its own region's frames to `ap`, but not those from `eu`. So routes
+//! are computed for the frame's *origin*, the region in which it was created. A frame may pass
+//! through its origin, its destination, and the regions that allow transit. The origin and the
+//! destination can narrow that further, by naming their *carriers* in their adverts.
+//!
+//! The invariant is that, for one origin, every gateway uses the same set of permitted regions.
+//! Tables that are computed from the same adverts therefore agree, and next hops cannot form a
+//! loop. If each gateway routed a frame as if it were its own, it could choose a path that the next
+//! one must refuse. The cost is one table for each origin whose frames pass here, although most
+//! origins can share one.
+//!
+//! While adverts are spreading, tables do differ. So a frame lists the gateways that it has
+//! visited, and never goes to one of them again ([`step`]).
 //!
 //! Besides its next hops, a route names a *backup*: a peer whose own shortest paths do not lead
-//! back here (RFC 5286). The backup is used as soon as no next hop can be used, until the tables
-//! are computed again. A frame that has visited the next hops and the backup takes an *escape*: any
-//! other peer that reaches its destination.
+//! back here (a loop-free alternate, RFC 5286). The backup is used as soon as no next hop can be
+//! used, until the tables are computed again. A frame that has visited the next hops and cannot use
+//! the backup takes an *escape*: any other peer that reaches its destination.
 
 mod distances;
 mod graph;
@@ -35,11 +48,11 @@ use crate::{
     model::id::{GatewayId, RegionId},
 };
 
-/// The routing tables, one for each kind of origin. A table is computed when it is first needed.
+/// The routing tables, by origin. A table is computed when it is first needed.
 ///
-/// All spokes and all regions that allow transit share one table. Limit: one table more than there are regions in
-/// the graph. [`UPDATABLE_MAX`] of them keep their intermediate results, eight bytes for each peer
-/// and gateway.
+/// All spokes and all regions that allow transit share one table, unless carriers are named. Limit:
+/// one table more than there are regions in the graph. [`UPDATABLE_MAX`] of them keep their
+/// intermediate results, which take eight bytes for each pair of a peer and a gateway.
 #[derive(Debug, Default)]
 pub(crate) struct Routes {
     graph: Graph,
@@ -52,8 +65,8 @@ pub(crate) struct Routes {
     broken: bool,
 }
 
-/// Limit on the tables that can be updated. The others are computed again when they are next
-/// needed.
+/// Limit on the tables that are updated incrementally. The others are discarded at a change, and
+/// computed again when they are next needed.
 const UPDATABLE_MAX: usize = 8;
 
 /// A table, with the intermediate results that are needed to update it.
@@ -63,7 +76,7 @@ struct KeptTable {
     distances: Option<PeerDistances>,
 }
 
-/// The place of a gateway in the topology: its id, its region, and the rest of its advert.
+/// A gateway's id, its region and its advertised topology.
 pub(crate) type Place<'a> = (&'a GatewayId, &'a RegionId, &'a Topology);
 
 impl Routes {
@@ -104,7 +117,8 @@ impl Routes {
     /// Returns the routes of `me` for frames created in `origin`.
     pub(crate) fn table(&mut self, me: &GatewayId, origin: &RegionId) -> &Table {
         let graph = &self.graph;
-        // A table of its own would only add paths that return to the spoke and leave it again.
+        // A spoke's frames can use the shared table. A table of their own would only add paths that
+        // return to the spoke and leave it again.
         let is_shared = self.spokes.contains(origin) && !graph.names_carriers(origin);
         let origin = if is_shared { None } else { graph.origin(origin) };
         let room = self.tables.len() < UPDATABLE_MAX;

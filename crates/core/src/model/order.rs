@@ -45,7 +45,7 @@ pub const FOREVER: Duration = Duration::from_secs(253_402_300_799);
 /// Longest reason of an order, and longest name of its operator, in bytes.
 pub const ORDER_TEXT_MAX: usize = 256;
 
-/// The matter of an order: what it stops.
+/// The target of an order: what it stops.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "stop", rename_all = "kebab-case")]
 pub enum Stop {
@@ -84,7 +84,7 @@ pub enum Stop {
 /// One order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Order {
-    /// The matter of the order.
+    /// The target of the order.
     #[serde(flatten)]
     pub stop: Stop,
     /// True if the order stops something, false if it lifts an earlier order.
@@ -105,7 +105,7 @@ pub struct Order {
     pub ends: Option<EndedOrders>,
 }
 
-/// The orders about the same matter that an order ends.
+/// The orders with the same target that an order ends.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct EndedOrders {
     /// The orders; at most [`ORDERS_NAMED_MAX`]. They include those that the earlier orders of the
@@ -115,7 +115,7 @@ pub struct EndedOrders {
     pub kept: Duration,
 }
 
-/// The name of an order among those about one matter.
+/// The name of an order among those with one target.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct OrderId {
     /// The region that gave the order.
@@ -124,10 +124,10 @@ pub struct OrderId {
     pub made: Duration,
 }
 
-/// A matter and a region. Gateways exchange all orders with the same key together.
+/// A target and a region. Gateways exchange all orders with the same key together.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct OrderKey {
-    /// The matter of the orders.
+    /// The target of the orders.
     pub stop: Stop,
     /// The region that gave them.
     pub region: RegionId,
@@ -234,7 +234,7 @@ impl OrderEntry {
         OrderId { region: self.region.clone(), made: self.order.made }
     }
 
-    /// Returns the matter and the region of the order.
+    /// Returns the target and the region of the order.
     #[must_use]
     pub fn key(&self) -> OrderKey {
         OrderKey { stop: self.order.stop.clone(), region: self.region.clone() }
@@ -265,14 +265,14 @@ mod as_base64 {
 /// The orders of a region about forwarding, as its adverts carry them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Orders {
-    /// The orders, each about a different matter; at most [`ORDERS_MAX`].
+    /// The orders, each with a different target; at most [`ORDERS_MAX`].
     pub orders: Vec<Order>,
 }
 
 /// An order as an operator gives it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderGiven {
-    /// The matter of the order.
+    /// The target of the order.
     #[serde(flatten)]
     pub stop: Stop,
     /// True to stop something, false to lift an earlier order.
@@ -289,7 +289,7 @@ pub struct OrderGiven {
     pub terms: OrderTerms,
 }
 
-/// The halts about the same matter that a new order leaves in force.
+/// The halts with the same target that a new order leaves in force.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OrderTerms {
@@ -341,10 +341,10 @@ pub struct OrderView {
     pub order: Order,
     /// The region that gave it.
     pub region: RegionId,
-    /// True if our policy follows that region in this matter.
+    /// True if our policy follows that region for this target.
     pub followed: bool,
-    /// True if the order stops something here: it is a stop, its region is followed, and no order has
-    /// ended it. Gateways before 0.4.0 mark only the newest such order about a matter.
+    /// True if the order stops something here: it is a stop, its region is followed, and no order
+    /// has ended it. Gateways before 0.4.0 mark only the newest such order with a target.
     pub holds: bool,
     /// True if only this gateway applies the halt, because it had no link with another region for
     /// [`LIFT_KEPT`], and other gateways may have forgotten a lift.
@@ -378,7 +378,7 @@ impl OrderView {
         }
     }
 
-    /// Returns the name of the order among those about its matter.
+    /// Returns the name of the order among those with its target.
     #[must_use]
     pub fn id(&self) -> OrderId {
         OrderId { region: self.region.clone(), made: self.order.made }
@@ -414,7 +414,7 @@ impl HaltSettings<'_> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OrderEffect {
-    /// The order stops its matter, or the lift has ended all halts of it.
+    /// The order stops its target, or the lift has ended all halts of it.
     InForce,
     /// The gateway does not have the order.
     Missing,
@@ -422,12 +422,12 @@ pub enum OrderEffect {
     NotFollowed,
     /// The halt has been lifted, or has expired by that gateway's clock.
     Ended,
-    /// The lift counts, but an order of this region still stops the matter.
+    /// The lift counts, but an order of this region still stops the target.
     StillStopped(RegionId),
 }
 
 impl Stop {
-    /// Returns the matter of a halt between two regions.
+    /// Returns the target of a halt between two regions.
     #[must_use]
     pub fn pair(region: RegionId, other: RegionId) -> Self {
         let (one, other) = if region <= other { (region, other) } else { (other, region) };

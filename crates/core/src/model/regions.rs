@@ -1,14 +1,38 @@
 //! The signed list of regions: its entries, and the rules that decide which of them are in force.
 //!
-//! Operators sign entries, and gateways carry them. Drivers verify signatures, so that this module
-//! only compares keys.
+//! The list says which regions are members of the fabric, and how to recognise their gateways.
+//! Gateways must not decide that themselves, or one compromised gateway could admit an attacker's
+//! region. So operators sign the entries with their own keys, and gateways only carry them. Drivers
+//! verify the signatures; this module only checks whose keys made them.
 //!
-//! - An entry names the entries that it replaces. A signer cannot name an entry that does not exist
-//!   yet, so no version, however high, blocks a later entry.
-//! - An admission widens trust. It counts only while enough of the configured keys have signed it.
-//! - Removals and revocations narrow trust. Once accepted, they stay, whatever happens to their
-//!   keys. Only the admission in force can lift them, by name.
-//! - A revocation can merge earlier ones, which then take no room. It must contain all that they do.
+//! An entry is about one region. An *admission* makes it a member, a *removal* excludes it, and a
+//! *revocation* excludes some of its gateways or certificates.
+//!
+//! # Example
+//!
+//! Operators admit `ap`, and later remove it. Someone replays the admission, which is still validly
+//! signed. It has no effect, because the removal stays in force until an admission *lifts* it by
+//! its digest, and the old admission cannot contain the digest of a later entry.
+//!
+//! Now a thief steals an operator's key, and signs an admission of `ap` with the highest possible
+//! version. The operators replace the key in the gateways' configuration, so the thief's entry
+//! stops counting. They then sign a new admission, which names the thief's entry as replaced. If
+//! the highest version won, no entry could ever follow the thief's.
+//!
+//! # Invariants
+//!
+//! - An entry names the admissions that it replaces. Versions decide only between entries that do
+//!   not name each other, so the result does not depend on the order in which entries arrive.
+//! - An admission widens trust, so it counts only while enough of the currently configured keys
+//!   have signed it. Otherwise, it has *lapsed*.
+//! - Removals and revocations narrow trust, so they stay in force even if their keys are withdrawn.
+//!   Otherwise, replacing a key would let a removed region back in. Only the admission in force can
+//!   lift them.
+//! - A *merger* is a revocation that takes the place of earlier ones, to save space. It must revoke
+//!   everything that they do.
+//!
+//! The cost is that operators must sign all entries again before they withdraw a key. Peers compare
+//! their lists whenever a link comes up, independently of adverts: see `fabric/comparison.rs`.
 
 mod draft;
 mod entry;
@@ -55,11 +79,11 @@ pub type ListMessage = ComparisonMessage<RegionId, Arc<SignedEntry>>;
 /// The removals and revocations that a gateway cannot verify, by the sibling that has sent them.
 pub type DisputedEntries = BTreeMap<GatewayId, Vec<Arc<SignedEntry>>>;
 
-/// The reason why a gateway carries nothing.
+/// The reason why the list keeps a gateway from carrying any messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Exclusion {
-    /// It uses a list, and has none yet.
+    /// The gateway is configured to use a list, and has not received one yet.
     NoList,
     /// Its region is removed.
     Removed,
@@ -69,8 +93,9 @@ pub enum Exclusion {
     Lapsed,
 }
 
-/// Returns true if an operator's entries can be the first list of a gateway in this region. A single
-/// change cannot, because it lacks the earlier removals.
+/// Returns true if these entries from an operator can serve as the first list of a gateway in this
+/// region. A single change to an existing list cannot, because the gateway would lack the earlier
+/// removals.
 #[must_use]
 pub fn is_whole_list(entries: &[Arc<SignedEntry>], region: &RegionId) -> bool {
     let mut ours = entries.iter().filter(|it| it.is_admission() && it.entry.region == *region);

@@ -1,4 +1,41 @@
-//! The orders of all regions, and which of them are in force here.
+//! The orders of all regions, and which of them are in force at this gateway.
+//!
+//! An operator can *halt* requests in an emergency, and *lift* the halt later. Both are orders, and
+//! every gateway that follows the operator's region must end up with the same result. But orders
+//! arrive in any sequence, gateways restart with old files, and clocks are wrong. "The newest order
+//! wins" would fail: a halt from a clock that is a day ahead could not be lifted for a day.
+//!
+//! So an order names the orders that it ends. Its date serves as its id, and says nothing about
+//! which order wins.
+//!
+//! # Example
+//!
+//! An operator in `eu` halts the collective `web`, while the gateway `ap-1` is running. Then `ap-1`
+//! goes down, and the operator lifts the halt. The lift names that halt. When `ap-1` returns with
+//! the halt in its file, its peers send it the lift, and ignore its halt. If an operator in `us`
+//! has also halted `web` without `eu` having heard of it, the lift does not name that halt, and so
+//! it stays in force.
+//!
+//! # Invariant
+//!
+//! Gateways with the same settings that have received the same orders have the same orders in
+//! force, whatever the sequence of their arrival. Only expiry depends on each gateway's clock. For
+//! that, a lift must be remembered for as long as the halt can return, or `ap-1` would halt `web`
+//! again everywhere. [`matter`] has these rules.
+//!
+//! # Terms
+//!
+//! - An order's *target* is what it stops, such as a collective or a caller. Its type is [`Stop`].
+//! - An order is *followed* if this gateway's policy accepts orders from its region
+//!   ([`following`]). Other orders are still stored and passed on, because they may count
+//!   elsewhere.
+//! - A *supplier* is a region that has passed on an order without a valid signature. It may have
+//!   invented the order, so the order counts only where the supplier is followed too.
+//! - An order is *withdrawn* if a later order of its own region has ended it. That counts
+//!   everywhere. A lift from another region counts only where the policy allows it.
+//!
+//! Gateways exchange orders through `fabric/comparison.rs`. Orders that release 0.2.0 has stored
+//! name no other orders, so dates still decide between those.
 
 mod active;
 mod draft;
@@ -31,33 +68,35 @@ use crate::{
     },
 };
 
-/// Limit on the orders in one account, in bytes.
+/// Limit on the orders in one quota, in bytes. See `Account` in [`matter`].
 const ACCOUNT_BYTES_MAX: usize = 8 << 20;
-/// Limit on all orders that count here, and on all others, in bytes. Ours may exceed it.
+/// Limit on all followed orders, and separately on all others, in bytes. The orders of our own
+/// region may exceed it.
 const STORE_BYTES_MAX: usize = 64 << 20;
-/// The least size with which an order counts towards these limits, so that they limit the number of
-/// orders too.
+/// The smallest size with which an order counts towards these limits, so that they also limit the
+/// number of orders.
 const WEIGHT_MIN: usize = 4 << 10;
 const DAY_SECONDS: u64 = 24 * 3600;
 
-/// All known orders.
+/// All orders that this gateway knows, whether or not they are in force.
 ///
-/// Limits: [`ACCOUNT_BYTES_MAX`] and [`STORE_BYTES_MAX`]. Beyond them, an account loses its oldest
-/// orders that stop nothing here. If it has no such orders, further ones are refused.
+/// Limits: [`ACCOUNT_BYTES_MAX`] and [`STORE_BYTES_MAX`]. Beyond them, the store evicts orders of
+/// the same quota that stop nothing here. If there are none, it refuses the new order.
 #[derive(Debug)]
 pub(crate) struct OrderStore {
     ours: RegionId,
     sites: Sites,
     matters: BTreeMap<Stop, Matter>,
     forwarding: Forwarding,
-    /// The time of the last review, since 1970-01-01 UTC. The other fields below are its result.
+    /// The time of the last [`Self::review`], since 1970-01-01 UTC. The fields below are the
+    /// results of that call.
     unix: Duration,
     force: ActiveOrders,
-    /// The checksum of the shared orders with each key.
+    /// The checksum of the orders that peers get, for each target and region.
     checksums: BTreeMap<OrderKey, u64>,
 }
 
-/// The reason why an order that a peer has is not in force here, or is not stored.
+/// The reason why this gateway does not apply, or does not store, an order that a peer has sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum OrderRefusal {
     #[error("it has expired by this gateway's clock: compare the clocks")]
@@ -84,7 +123,7 @@ impl OrderStore {
         }
     }
 
-    /// Takes the sites. Returns true if they have changed.
+    /// Sets which regions are sites. Returns true if that has changed.
     pub(crate) fn set_sites(&mut self, sites: &Sites) -> bool {
         let has_changed = self.sites != *sites;
         if has_changed {
@@ -97,8 +136,8 @@ impl OrderStore {
         self.held().count()
     }
 
-    /// Takes an order from a peer. Returns true if it is new, and the reason if it would count here
-    /// and this gateway does not apply it.
+    /// Adds an order from a peer. Returns whether the order is new, and an error if this gateway
+    /// follows the order but cannot apply it.
     pub(crate) fn take(
         &mut self,
         mut entry: OrderEntry,
@@ -111,21 +150,27 @@ impl OrderStore {
         entry.renewed = entry.credible_renewal(unix);
         let is_followed = self.settings(policy).follows(&entry);
         let (is_new, result) = self.admit(&Held::new(entry, State::Shared, is_followed), unix);
+        // An order that is not followed would have no effect here, so refusing it is not a fault.
         (is_new, if is_followed { result } else { Ok(()) })
     }
 
+    /// Stores an order unless it is refused or adds nothing. Returns the same values as
+    /// [`Self::take`].
     fn admit(&mut self, new: &Held, unix: Duration) -> (bool, Result<(), OrderRefusal>) {
         let entry = &new.entry;
         if entry.order.ends.is_none() && entry.order.made > unix.saturating_add(AHEAD_MAX) {
-            // Such an order would end all those that release 0.2.0 gives until its date.
+            // An order of release 0.2.0 ends all orders with an earlier date. One that is dated far
+            // ahead would also end those that are given until then.
             return (false, Err(OrderRefusal::Ahead));
         }
         if matches!(entry.order.stop, Stop::Forwarding { .. }) {
+            // Each region decides alone whether it forwards, so only our own orders count.
             let is_ours = entry.region == self.ours && entry.suppliers.is_empty();
             return (is_ours && self.forwarding.take(entry.order.clone()), Ok(()));
         }
         let matter = self.matters.get(&entry.order.stop);
-        // It is stored all the same, because it holds if our clock turns out to be wrong.
+        // An expired halt is reported but still stored, because it applies if our clock turns out
+        // to be wrong.
         let is_expired = entry.order.is_stop
             && entry.order.until.max(kept(entry)) <= unix
             && !matter.is_some_and(|matter| matter.is_withdrawn(entry));
@@ -145,8 +190,8 @@ impl OrderStore {
         }
     }
 
-    /// Takes an order from this gateway's own driver. Its date is not checked, because the clock of
-    /// a machine that has just booted may be far behind.
+    /// Adds an order from this gateway's own driver, for example from its file. The date is not
+    /// checked, because the clock of a machine that has just booted may be far behind.
     pub(crate) fn restore(&mut self, mut entry: OrderEntry, policy: &Policy) {
         without_renewals(&mut entry.order);
         entry.compared.get_or_insert(day_of(self.unix));
@@ -156,21 +201,22 @@ impl OrderStore {
         }
     }
 
-    /// Returns the orders of our region that peers get, except those that only another region's word
-    /// supports.
+    /// Returns our region's orders that peers get. Leaves out those with a supplier, because that
+    /// region may have invented them.
     pub(crate) fn own(&self) -> impl Iterator<Item = &OrderEntry> {
         let shared = self.held().filter(|held| held.state == State::Shared).map(|held| &held.entry);
         shared.filter(|entry| entry.region == self.ours && entry.suppliers.is_empty())
     }
 
-    /// Replaces the signature of one of these orders.
+    /// Replaces the signature of one of the orders that [`Self::own`] returns.
     pub(crate) fn renew(&mut self, signed: &OrderEntry) {
         if let Some(matter) = self.matters.get_mut(&signed.order.stop) {
             matter.renew(signed, self.unix);
         }
     }
 
-    /// Returns the checksum that the shared orders with a key had with their previous signatures.
+    /// Returns the checksum that the orders with this key had before their signatures were renewed.
+    /// A peer that offers this checksum has nothing new.
     pub(crate) fn former_checksum(&self, key: &OrderKey) -> Option<u64> {
         let held = self.matters.get(&key.stop)?.iter();
         let shared =
@@ -178,14 +224,16 @@ impl OrderStore {
         shared.map(|held| held.former_checksum).reduce(u64::wrapping_add)
     }
 
-    /// Takes an order that an operator gives now. Returns it if it has to be signed.
+    /// Creates the order for an operator's command, and applies it. Returns it if the driver has to
+    /// sign it.
     pub(crate) fn give(
         &mut self,
         given: OrderGiven,
         policy: &Policy,
         unix: Duration,
     ) -> Option<OrderEntry> {
-        // Links carry microseconds, and all gateways must have the same date.
+        // The link protocol carries dates in microseconds. The date is the order's id, so it must
+        // arrive unchanged.
         let unix = unix - Duration::from_nanos(u64::from(unix.subsec_nanos() % 1000));
         if matches!(given.stop, Stop::Forwarding { .. }) {
             self.forwarding.give(given, unix);
@@ -199,6 +247,7 @@ impl OrderStore {
                 && entry.suppliers.is_empty()
                 && draft::spares(&given, &entry.order, unix)
         };
+        // The operator asked not to shorten a halt, and one of ours already lasts at least as long.
         if matter.iter().any(stays) {
             return None;
         }
@@ -206,7 +255,8 @@ impl OrderStore {
         let compared = Some(day_of(unix));
         let entry = OrderEntry { compared, ..OrderEntry::unsigned(self.ours.clone(), order) };
         let held = Held::new(entry, State::Unsigned, true);
-        // It is added even without room, because `is_full` limits our orders in force.
+        // Our operator's order is stored even if the quota is full. `is_full` already limits the
+        // number of our orders in force.
         self.make_room(&held).unwrap_or_default();
         self.add(&held);
         Some(held.entry)
@@ -219,18 +269,21 @@ impl OrderStore {
         self.len() < before
     }
 
-    /// Removes the orders that had expired at the last review. The clock must be trusted for that.
+    /// Removes the orders that had expired at the last [`Self::review`]. Call it only if the clock
+    /// is trusted, because a clock that is ahead would remove valid orders for good.
     pub(crate) fn forget_expired(&mut self) {
         self.retain(|held| held.state != State::Expired);
     }
 
-    /// Notes that this gateway would have learnt of any lift until the last review.
+    /// Records that this gateway was in step with another region at the last [`Self::review`], and
+    /// so has missed no lift until then.
     pub(crate) fn note_compared(&mut self) {
         let day = day_of(self.unix);
         self.matters.values_mut().for_each(|matter| matter.note_compared(day));
     }
 
-    /// Updates the orders in force. Returns the keys whose shared orders have changed.
+    /// Recomputes which orders are in force. Returns the keys whose orders have changed, and must
+    /// be offered to peers.
     pub(crate) fn review(&mut self, policy: &Policy, unix: Duration) -> Vec<OrderKey> {
         self.unix = unix;
         self.forwarding.on_clock(unix);
@@ -247,7 +300,7 @@ impl OrderStore {
         changed.map(|(key, _)| key.clone()).collect()
     }
 
-    /// Returns the orders that were in force at the last review.
+    /// Returns the orders that were in force at the last [`Self::review`].
     pub(crate) const fn in_force(&self) -> &ActiveOrders {
         &self.force
     }
@@ -257,7 +310,8 @@ impl OrderStore {
         let following = self.settings(policy);
         let holders = self.matters.values().flat_map(|matter| self.holders(matter, following));
         let mut holders: Vec<_> = holders.collect();
-        // A rejection names the last order about its matter, and our operators can lift ours.
+        // If several orders have one target, a rejection names the one that was added last. Ours go
+        // last, because our operators can always lift those.
         holders.sort_by_key(|entry| entry.region == self.ours);
         let mut force = ActiveOrders::default();
         holders.iter().for_each(|entry| force.add(&entry.region, &entry.order, &self.ours));
@@ -265,14 +319,15 @@ impl OrderStore {
         force
     }
 
-    /// Returns the regions whose halts of this matter are in force here.
+    /// Returns the regions whose halts of this target are in force here.
     pub(crate) fn halting(&self, stop: &Stop) -> impl Iterator<Item = &RegionId> {
         let matter = self.matters.get(stop).filter(|_| stop.is_halt());
         let held = matter.into_iter().flat_map(Matter::iter);
         held.filter(|held| held.is_active).map(|held| &held.entry.region)
     }
 
-    /// Returns true if our region has an order about this matter that may be in force anywhere.
+    /// Returns true if our region has an order with this target that may be in force at any
+    /// gateway.
     pub(crate) fn has_own(&self, stop: &Stop) -> bool {
         self.matters.get(stop).is_some_and(|matter| {
             matter
@@ -281,7 +336,7 @@ impl OrderStore {
         })
     }
 
-    /// Returns true if our region has no room for an order about this matter.
+    /// Returns true if our region already has [`ORDERS_MAX`] orders in force with other targets.
     pub(crate) fn is_full(&self, stop: &Stop) -> bool {
         let ours = self.held().filter(|held| held.is_active && held.entry.region == self.ours);
         let orders = ours.map(|held| &held.entry.order).chain(self.forwarding.iter());
@@ -290,7 +345,8 @@ impl OrderStore {
         others.len() >= ORDERS_MAX
     }
 
-    /// Returns the time when the next order expires, by the wall clock; `None` without any orders.
+    /// Returns the next time at which an order expires or may be forgotten, by the wall clock.
+    /// Returns `None` if there are no orders.
     pub(crate) fn next_change(&self) -> Option<Duration> {
         let times = self.held().flat_map(|held| [held.entry.order.until, kept(&held.entry)]);
         times.map(|time| if time > self.unix { time } else { Duration::MAX }).min()
@@ -327,7 +383,7 @@ impl OrderStore {
         Following { ours: &self.ours, policy, sites: &self.sites }
     }
 
-    /// Returns the orders about a matter that are in force, the newest last.
+    /// Returns those orders with one target that are in force, the newest last.
     fn holders<'a>(&self, matter: &'a Matter, following: Following<'_>) -> Vec<&'a OrderEntry> {
         matter.entries().filter(|entry| matter.is_active(entry, following, self.unix)).collect()
     }
@@ -341,8 +397,8 @@ impl OrderStore {
         self.matters.retain(|_, matter| matter.iter().next().is_some());
     }
 
-    /// Removes old orders from the account of a new one, until that fits. Returns false if the new
-    /// one is needed less than all that could go.
+    /// Evicts orders from the quota of a new order until the new one fits. Returns false if the new
+    /// order is less important than all that could be evicted, and should be ignored.
     fn make_room(&mut self, new: &Held) -> Result<bool, OrderRefusal> {
         let (account, stop) = (new.account(), &new.entry.order.stop);
         let is_owned = |held: &Held| held.account() == account;
@@ -352,21 +408,24 @@ impl OrderStore {
             let all: usize = alike.map(|held| weight(&held.entry)).sum();
             let owned = self.held().filter(|held| is_owned(held));
             let owned: usize = owned.map(|held| weight(&held.entry)).sum();
-            // An order about a known matter usually replaces one, and a lift must always fit.
+            // If the quota already has an order with this target, the new one usually replaces it.
+            // It may also be its lift, which must get in even when the quota is full.
             let is_known = self.matters.get(stop).is_some_and(|it| it.iter().any(is_owned));
             let has_room = owned + weight(&new.entry) <= ACCOUNT_BYTES_MAX
                 && (all + weight(&new.entry) <= STORE_BYTES_MAX || *account.region == self.ours);
             if has_room || (is_known && owned <= 2 * ACCOUNT_BYTES_MAX) {
                 return Ok(true);
             }
-            // All its orders about a matter go together, or a halt could outlast its lift.
+            // The quota's orders with one target are evicted together. Otherwise, a lift could be
+            // evicted before its halt, which would then apply again.
             let needless = self.matters.iter().filter_map(|(stop, matter)| {
                 let owned = matter.iter().filter(|held| is_owned(held));
                 let need = owned.map(|held| matter.need(held, self.unix)).max();
                 need.filter(|(is_active, ..)| !is_active).map(|need| (need, stop))
             });
             let least = needless.min().ok_or(OrderRefusal::Full)?;
-            // Otherwise, two gateways would swap their oldest orders for ever.
+            // Without this check, two full gateways would each evict an order to store the one that
+            // the other has kept, and would repeat that for ever.
             if (need, stop) < least {
                 return Ok(false);
             }
@@ -382,14 +441,15 @@ pub(crate) fn weight(entry: &OrderEntry) -> usize {
     (entry.sealed.len() + names * size_of::<crate::OrderId>()).max(WEIGHT_MIN)
 }
 
-/// Restores the date of an order of release 0.2.0 without an end. That release dates such an order to
-/// a whole second, and counts its renewals in the microseconds.
+/// Restores the original date of an order of release 0.2.0 that never expires. That release dates
+/// such an order to a whole second, and counts its renewals in the microseconds.
 fn without_renewals(order: &mut Order) {
     if order.ends.is_none() && order.is_forever() {
         order.made = Duration::from_secs(order.made.as_secs());
     }
 }
 
+/// Rounds a time down to the start of its day, in UTC.
 fn day_of(unix: Duration) -> Duration {
     Duration::from_secs(unix.as_secs() - unix.as_secs() % DAY_SECONDS)
 }

@@ -1,5 +1,8 @@
-//! The hints about our own region: identities that were read from the brokers, seen since, or
-//! configured.
+//! The hints about our own region, as exact sets of hashed identities.
+//!
+//! An identity comes from the last reading of the brokers, from the configuration, or from a
+//! message that showed the node since that reading. The last two kinds are called *fresh*. Without
+//! them, a node that has just started would be ruled out until the next reading.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,22 +32,22 @@ pub(crate) struct Local {
     fresh_len: usize,
     /// The start of the last reading that reached a server.
     read: Option<Now>,
-    /// True if that reading was complete and nothing was missed since.
+    /// True if that reading covered all servers, and [`Self::doubt`] has not been called since.
     complete: bool,
     servers: u64,
     problem: String,
     poll: Duration,
-    /// The time of the next search for expired hints. It may be early, but is never late.
+    /// The time at which [`Self::expire`] next has work. It may be early, but is never late.
     wake: Option<Duration>,
 }
 
-/// The hints about one collective.
+/// The identities, agents and services of one collective in our region.
 #[derive(Debug, Default)]
 pub(crate) struct Known {
     /// The identities from the last reading, sorted and without duplicates.
     read: Vec<IdentityHash>,
-    /// The identities that were seen since, or are configured, with their times. None of them is in
-    /// `read`.
+    /// The identities that were seen since the last reading, each with the time when it was seen,
+    /// and the configured ones. Only configured identities can also be in `read`.
     fresh: IdentityMap<Duration>,
     pub(crate) agents: NameList,
     pub(crate) services: NameList,
@@ -53,7 +56,7 @@ pub(crate) struct Known {
     started: BTreeMap<Agent, Duration>,
 }
 
-/// The time of configured identities, which do not expire.
+/// The time that marks a configured identity in `fresh`, so that it never expires.
 const FOR_EVER: Duration = Duration::MAX;
 
 impl Local {
@@ -110,7 +113,8 @@ impl Local {
         self.collectives.get(collective)
     }
 
-    /// Returns true if identities that are not known here are certainly not in the region.
+    /// Returns true if the hints are complete, so that an unknown identity can be taken not to be
+    /// in the region. They stop being complete after two poll intervals without a reading.
     pub(crate) fn is_complete(&self, now: Duration) -> bool {
         self.complete
             && self.fresh_len < FRESH_MAX
@@ -133,6 +137,8 @@ impl Local {
         Duration::from_secs(self.read.map_or(0, |read| read.unix.as_secs()))
     }
 
+    /// Returns the start of the last reading, so that its date can be corrected after the wall
+    /// clock has jumped.
     pub(crate) fn read_mut(&mut self) -> Option<&mut Now> {
         self.read.as_mut()
     }
@@ -152,15 +158,21 @@ impl Local {
         &self.problem
     }
 
-    /// Marks the hints as not complete until the next reading, because something may have been
-    /// missed.
+    /// Marks the hints as incomplete until the next reading, because a node may have connected
+    /// unnoticed.
     pub(crate) fn doubt(&mut self) {
         self.complete = false;
     }
 
-    /// Takes the result of a reading that began at `began`. A complete reading replaces all
-    /// identities except those seen since it began. An incomplete one adds to them. That of a share
-    /// replaces the last one, or nodes that have left would be advertised for ever.
+    /// Applies the result of a reading that began at `began`.
+    ///
+    /// - A complete reading replaces all identities, except for those that were seen after it
+    ///   began.
+    /// - An incomplete reading only adds identities, because the nodes that it lacks may be on a
+    ///   server that did not respond.
+    /// - A *share* is a reading of only this gateway's servers, while siblings read the others. It
+    ///   replaces the previous reading. No complete one will follow, so nodes that have left would
+    ///   otherwise be advertised for ever.
     pub(crate) fn on_read(&mut self, reading: InterestRead, began: Now) {
         let InterestRead { complete, is_share, servers, collectives, problem, names: _ } = reading;
         self.servers = servers;
@@ -196,8 +208,8 @@ impl Local {
         }
     }
 
-    /// Records an identity that was seen and is not known yet in this collective or, without one,
-    /// in the region. Returns false if there is no room for it.
+    /// Records that a node was seen in a collective or, for `None`, in all collectives. Returns
+    /// true if that added the identity, and false if it was known or the limit is reached.
     pub(crate) fn on_seen(
         &mut self,
         collective: Option<&Collective>,
@@ -233,8 +245,9 @@ impl Local {
         is_new
     }
 
-    /// Forgets identities that are too old. These include the last reading, if a sibling reads the
-    /// brokers now. Returns true if anything changed.
+    /// Forgets the fresh identities that are older than two poll intervals. If a sibling now reads
+    /// the brokers (`siblings_read`), it also forgets our last reading once that is as old. Returns
+    /// true if anything changed.
     pub(crate) fn expire(&mut self, now: Duration, siblings_read: bool) -> bool {
         if self.wake.is_none_or(|due| now < due) {
             return false;
@@ -271,7 +284,8 @@ impl Known {
         identity.is_in(&self.read) || self.fresh.contains(identity)
     }
 
-    /// Returns up to `count` identities from this one on, sorted, and the identity to go on with.
+    /// Returns up to `count` identities from `from` onwards, sorted, and the value of `from` for
+    /// the next page, if there may be one.
     pub(crate) fn some_from(
         &self,
         from: IdentityHash,
@@ -346,7 +360,8 @@ impl Known {
         let read = &self.read;
         self.fresh.retain(|identity, seen| *seen == FOR_EVER || !identity.is_in(read));
         self.agents = NameList::new(&agents);
-        // The reading may have passed the server of a service before that had started.
+        // Keep the services that were found during the reading. It may have read their server
+        // before they started.
         self.started.retain(|_, found| *found >= began);
         self.services = NameList::new(services.iter().chain(self.started.keys()));
     }

@@ -1,7 +1,10 @@
-//! The time after a disturbance of the brokers in which nodes are still reconnecting.
+//! Schedules readings after a disturbance of the brokers, while nodes are still reconnecting.
 //!
-//! Nodes publish no startup event when they reconnect, so only another reading finds them. Until
-//! they have had time to return, readings are repeated sooner and do not count as complete.
+//! Suppose that the broker of `us` restarts, and the gateway reconnects first. Its reading covers
+//! all servers, but finds only a few nodes. If that counted as complete, other regions would rule
+//! out `us` for all the others. Nodes publish no startup event when they reconnect, so only another
+//! reading finds them. Until they have had time to return, readings are therefore repeated sooner,
+//! and do not count as complete.
 
 use std::time::Duration;
 
@@ -10,8 +13,8 @@ use std::time::Duration;
 const RETURN_TIME: Duration = Duration::from_secs(30);
 /// The first pause between readings after a disturbance. It doubles up to the poll interval.
 const PAUSE_MIN: Duration = Duration::from_secs(5);
-/// Least number of nodes that must come or go unannounced to count as a disturbance. They must also
-/// be more than a tenth of all.
+/// The smallest number of nodes that must appear or vanish between two readings to count as a
+/// disturbance. They must also be more than a tenth of all nodes.
 const CHANGE_MIN: usize = 5;
 
 /// The schedule of readings after a disturbance.
@@ -24,11 +27,11 @@ pub(crate) struct Settling {
     unsettled_until: Option<Duration>,
     /// True if this gateway has had a connection to the broker.
     was_connected: bool,
-    /// The time from which a single unexpected node may bring a reading forward again.
+    /// The time from which [`Self::may_hasten`] returns true again.
     hastens_at: Duration,
 }
 
-/// The numbers of identities around a reading, over all collectives.
+/// The numbers of identities before and after a reading, over all collectives.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeCounts {
     /// Identities of the previous reading.
@@ -49,9 +52,9 @@ impl Settling {
         self.poll = poll;
     }
 
-    /// Handles a new connection to the broker. If one was lost before, the nodes have probably lost
-    /// theirs too. The first connection only repeats readings sooner, because a gateway usually
-    /// restarts alone.
+    /// Handles a new connection to the broker. If it replaces a lost one, the nodes have probably
+    /// lost theirs too, so this is a disturbance. The first connection only makes readings more
+    /// frequent, because a gateway usually restarts while the nodes stay connected.
     pub(crate) fn on_connected(&mut self, now: Duration) {
         self.pause = PAUSE_MIN;
         if std::mem::replace(&mut self.was_connected, true) {
@@ -86,8 +89,8 @@ impl Settling {
         pause
     }
 
-    /// Returns true if a sign that the last reading is outdated may bring the next one forward. Any
-    /// node can cause such signs, so only one in each [`RETURN_TIME`] counts.
+    /// Returns true if the next reading may start early, because there is a sign that the last one
+    /// is outdated. Any node can cause such signs, so only one is accepted in each [`RETURN_TIME`].
     pub(crate) fn may_hasten(&mut self, now: Duration) -> bool {
         let may = self.hastens_at <= now;
         if may {

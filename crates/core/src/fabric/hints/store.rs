@@ -1,4 +1,9 @@
-//! The hints that all gateways advertise about their regions, with look-ups.
+//! The hints that all gateways advertise about their regions, indexed for look-ups.
+//!
+//! A gateway advertises its hints as a small *summary* and several *parts*, which contain the
+//! filters. These adverts arrive separately. A missing filter would look as if its nodes did not
+//! exist, so the hints of a collective count as complete only when all its filters have arrived,
+//! from the same generation and incarnation as the summary.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -20,22 +25,24 @@ const COLLECTIVE_BYTES: usize = 256;
 
 /// The hints of all gateways, ours included.
 ///
-/// Limits: `gateways_max` summaries, `bytes_max` bytes in total, and [`HINT_PARTS_MAX`]
-/// adverts with filters for each gateway. A summary that is neither held nor refreshed expires after
-/// `expiry`, together with its filters. If there is no room, the region that uses the most space loses hints.
+/// Limits: `gateways_max` summaries, `bytes_max` bytes in total, and [`HINT_PARTS_MAX`] adverts
+/// with filters for each gateway. At a limit, the region that uses the most space loses hints.
+///
+/// Hints are *held*, and do not expire, while links lead to their gateway. After that, a summary
+/// that is not refreshed expires after `expiry`, together with its filters.
 #[derive(Debug)]
 pub(crate) struct HintStore {
     entries: BTreeMap<AdvertKey, Entry>,
     by_region: BTreeMap<RegionId, BTreeMap<GatewayId, GatewayHints>>,
-    /// The hints of each region that expired last, with their weight. Limits: `gateways_max` regions,
-    /// and `bytes_max` once more.
+    /// The last expired hints of each region, with their size in bytes. They show which nodes an
+    /// absent region did not have. Limits: `gateways_max` regions, and another `bytes_max` bytes.
     former: ExpiringMap<RegionId, (GatewayHints, u64)>,
     /// The total weight of all summaries and filters, in bytes.
     bytes: u64,
     bytes_max: u64,
     gateways_max: usize,
     expiry: Duration,
-    /// The time of the next search for expired hints. It may be early, but is never late.
+    /// The time at which [`Self::expire`] next has work. It may be early, but is never late.
     wake: Option<Duration>,
 }
 
@@ -81,7 +88,7 @@ impl HintStore {
         self.gateways_max = gateways_max;
     }
 
-    /// Takes an advert with hints if it is newer than the known one.
+    /// Stores an advert with hints, if it is newer than the known one.
     pub(crate) fn take(&mut self, advert: Advert, now: Duration) -> Taken {
         let key = advert.draft.key();
         let known = self.entries.get(&key).map(|entry| &entry.advert.draft);
@@ -125,8 +132,9 @@ impl HintStore {
             && (!is_new_gateway || gateways() < self.gateways_max)
     }
 
-    /// Removes a gateway of the region that uses the most space, if `region` would still use less
-    /// than that. Returns true if a gateway was removed.
+    /// Removes the hints of one gateway of the region that uses the most space. Does nothing if
+    /// `region` would use at least as much with `more` bytes, so that a region cannot grow at the
+    /// expense of smaller ones. Returns true if hints were removed.
     fn displace(&mut self, region: &RegionId, more: u64) -> bool {
         let mut taken: BTreeMap<&RegionId, u64> = BTreeMap::new();
         for entry in self.entries.values() {
@@ -179,7 +187,7 @@ impl HintStore {
             .take_while(move |(key, _)| key.gateway == *gateway)
     }
 
-    /// Lets the hints of a gateway expire from now on, because they are no longer held.
+    /// Starts the expiry time of a gateway's hints, because links no longer lead to it.
     pub(crate) fn release(&mut self, gateway: &GatewayId, now: Duration) {
         let entries = self.entries.range_mut(summary_of(gateway)..);
         for (_, entry) in entries.take_while(|(key, _)| key.gateway == *gateway) {
@@ -227,7 +235,8 @@ impl HintStore {
             .min();
     }
 
-    /// Keeps the hints of a gateway that expire, if it has read the brokers or its region has no others.
+    /// Moves a gateway's expiring hints to `former`. Hints without a reading of the brokers do not
+    /// replace those that are already there.
     fn keep_former(&mut self, gateway: &GatewayId, now: Duration) {
         let bytes = self.adverts_by(gateway).map(weight).sum();
         let Some(region) = self.region_of(gateway).cloned() else { return };
@@ -266,7 +275,8 @@ impl HintStore {
         self.entries.get(key).map(|entry| &entry.advert)
     }
 
-    /// Returns true for filters that the summary of their gateway does not name.
+    /// Returns true for a part with filters that its gateway's summary does not include, or whose
+    /// gateway has no summary.
     pub(crate) fn is_orphan(&self, draft: &AdvertDraft) -> bool {
         matches!(draft.content.kind(), AdvertKind::HintsPart(index) if index >= self.parts_of(&draft.gateway))
     }
@@ -310,7 +320,8 @@ impl HintStore {
         self.by_region.get(region).into_iter().flatten()
     }
 
-    /// Puts the hints of one gateway together again.
+    /// Rebuilds the index of one gateway from its summary and the parts that belong to that
+    /// summary.
     fn arrange(&mut self, region: &RegionId, gateway: &GatewayId) {
         let Some(Entry { advert, .. }) = self.entries.get(&summary_of(gateway)) else { return };
         let AdvertContent::Hints(hints) = &advert.draft.content else { return };
@@ -357,7 +368,8 @@ impl GatewayHints {
             let all = found.map_or(0, BTreeMap::len) == usize::from(wanted)
                 && (wanted == 0 || wanted.is_power_of_two())
                 && (wanted > 0 || hints.identities == 0);
-            // All shards are needed, because the position of a filter determines which shard it is.
+            // Use the filters only if all shards have arrived, because a look-up finds its shard by
+            // position.
             let shards = found.filter(|_| all).into_iter().flat_map(BTreeMap::values);
             let shards = shards.map(|filter| (*filter).clone()).collect();
             let index =
@@ -393,7 +405,8 @@ fn summary_of(gateway: &GatewayId) -> AdvertKey {
     AdvertKey { gateway: gateway.clone(), kind: AdvertKind::Hints }
 }
 
-/// Returns the size of an advert for the limit on bytes: as it was signed, and decoded.
+/// Returns the bytes with which an advert counts towards the limit: its signed form plus its
+/// decoded form.
 fn weight(advert: &Advert) -> u64 {
     let decoded = match &advert.draft.content {
         AdvertContent::HintsPart(part) => {

@@ -1,13 +1,20 @@
 //! The roles of other regions: which of them are sites of other hubs, and which are data centres.
 //!
-//! A site may be away, and its lifts end no halts. So a hub's pattern must not turn a data centre into
-//! a site, and a site must not turn itself into a data centre by keeping silent.
+//! The role matters in two ways. A site may be away without making commands fail, and its lifts do
+//! not end the halts of other regions. So neither side may change a role alone:
+//!
+//! - If the hub `eu` names `us` as its spoke, for example through a pattern that is too wide, a
+//!   gateway that knows `us` as a data centre does not accept that. Otherwise, an outage of `us`
+//!   would be excused. The role is *disputed* until `us` itself reports that it is a spoke.
+//! - If `shop-1` is known as a site and stops reporting that, it stays a site. Otherwise, it could
+//!   gain the right to lift halts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{ExpectedRegion, RegionId, RegionRole};
 
-/// The roles. They outlast restarts, and the time for which a region is expected.
+/// The role of each other region. Roles survive restarts, and are kept after a region is no longer
+/// expected.
 ///
 /// Limit: see [`Self::trim`].
 #[derive(Debug, Default)]
@@ -19,17 +26,18 @@ enum Role {
     Site { hub: RegionId, has_agreed: bool },
 }
 
-/// The behaviour of a region that another hub names as its spoke. The greatest among its gateways
-/// counts.
+/// What a region itself shows, when another hub names it as its spoke. If its gateways differ, the
+/// variant that is declared last counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Conduct {
-    /// It has no link with this gateway.
+    /// The region has no link with this gateway, and does not report that it is a spoke.
     Unknown,
-    /// It has a link with this gateway, and does not report that it is a spoke.
+    /// The region has a link with this gateway, and does not report that it is a spoke.
     Peer,
-    /// The same, and an operator has given this gateway its address, as a seed or in the list.
+    /// As for `Peer`, and an operator has also given this gateway the region's address, as a seed
+    /// or in the signed list.
     ConfiguredPeer,
-    /// It reports that it is a spoke.
+    /// The region reports that it is a spoke.
     Agrees,
 }
 
@@ -38,7 +46,7 @@ impl Roles {
         matches!(self.0.get(region), Some(Role::DataCentre { .. }))
     }
 
-    /// Notes a region that is reached. Unless a hub has named it, it is a data centre.
+    /// Records that a region is reached. It becomes a data centre, unless it already has a role.
     pub(super) fn on_reached(&mut self, region: &RegionId) {
         if !self.0.contains_key(region) {
             self.0.insert(region.clone(), Role::DataCentre { is_disputed: false });
@@ -53,7 +61,8 @@ impl Roles {
         let is_site = has_agreed
             || match known {
                 Some(Role::DataCentre { .. }) => false,
-                // At a first start, the hub's advert may be faster than our link with a data centre.
+                // At a first start, the hub's advert may arrive before our link with a data centre
+                // is up, and make it a site by mistake. An address from an operator corrects that.
                 Some(Role::Site { .. }) => conduct != Conduct::ConfiguredPeer,
                 None => conduct == Conduct::Unknown,
             };
@@ -66,14 +75,15 @@ impl Roles {
         is_site
     }
 
-    /// Forgets a data centre. A site stays one, because its lifts would otherwise end halts.
+    /// Forgets the role of a data centre. A site keeps its role, because its lifts would otherwise
+    /// end the halts of other regions.
     pub(super) fn forget(&mut self, region: &RegionId) {
         if self.is_data_centre(region) {
             self.0.remove(region);
         }
     }
 
-    /// Forgets the sites for which `is_peer` of the site and its hub holds.
+    /// Forgets the role of each site for which `is_peer(site, hub)` returns true.
     pub(super) fn release_sites(&mut self, is_peer: impl Fn(&RegionId, &RegionId) -> bool) {
         self.0
             .retain(|region, role| !matches!(role, Role::Site { hub, .. } if is_peer(region, hub)));

@@ -1,4 +1,5 @@
-//! The decision about where a frame goes next.
+//! Decides what a gateway does with a frame: publish it, send it to a peer, keep it until there is
+//! a route, or drop it.
 
 use crate::{DropReason, Frame, GatewayId, Route};
 
@@ -17,12 +18,12 @@ pub(crate) enum Step {
     Drop(DropReason),
 }
 
-/// The knowledge of the gateway that holds a frame.
+/// Everything besides the frame that its next step depends on.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Here<'a, F> {
     /// The routing table for frames of this origin.
     pub(crate) table: &'a Table,
-    /// True if the gateway is in the destination region and has a broker.
+    /// True if this gateway is in the destination region and has a broker.
     pub(crate) publishes: bool,
     /// The gateway that should publish the frame, if it is another one and can publish.
     pub(crate) prefer: Option<&'a GatewayId>,
@@ -35,7 +36,8 @@ pub(crate) struct Here<'a, F> {
 /// No gateway gets the same frame twice, whatever the tables contain. They may be older or newer
 /// than those of the previous gateways.
 pub(crate) fn next_step(frame: &Frame, here: &Here<'_, impl Fn(&GatewayId) -> bool>) -> Step {
-    // Another gateway of the region publishes the frame if the preferred one does not answer.
+    // If only a suspect link leads to the preferred gateway, any gateway of its region may publish
+    // the frame instead.
     let preferred = here.prefer.and_then(|gateway| here.table.gateway(gateway));
     let preferred = preferred.filter(|route| !route.is_suspect());
     let region = here.table.region(&frame.end.to);
@@ -51,13 +53,13 @@ pub(crate) fn next_step(frame: &Frame, here: &Here<'_, impl Fn(&GatewayId) -> bo
         .or_else(|| region.and_then(straight))
         .or_else(|| region.and_then(detour))
         .or_else(|| region.and_then(|route| escape(route, frame, here)));
-    // If all routes lead back, the gateways there have lost their routes, and ours will change
-    // soon.
+    // No usable peer is left. If the routes lead back to where the frame has been, the gateways
+    // there have lost their routes, and ours will change soon. So the frame waits.
     on.map_or(Step::Wait, |peer| hop_or_limit(peer, frame))
 }
 
-/// Returns the peer for this flow among equally good next hops. Peers that had the frame are left
-/// out.
+/// Chooses among the next hops that are open and have not had the frame. The choice depends on the
+/// frame's flow, so that the frames of one flow take the same path and keep their order.
 fn pick(route: &Route, frame: &Frame, open: impl Fn(&GatewayId) -> bool) -> Option<GatewayId> {
     let fit = |peer: &&GatewayId| !has_visited(frame, peer) && open(peer);
     let count = route.next_hops.iter().filter(fit).count() as u64;
@@ -73,8 +75,9 @@ fn detour(route: &Route, frame: &Frame, open: impl Fn(&GatewayId) -> bool) -> Op
 
 /// Returns another peer that reaches the destination, if the frame has visited all next hops.
 ///
-/// Costs changed while the frame was on its way, so the best route now leads back through gateways
-/// that would drop it. That route is stable, and waiting would lose the frame.
+/// That happens if costs changed while the frame was on its way, so that the best route now leads
+/// back through gateways that would drop it. This route will not change again, so waiting would
+/// lose the frame.
 fn escape(
     route: &Route,
     frame: &Frame,

@@ -1,4 +1,8 @@
-//! Routing tables. The distances from each peer to the destinations determine the next hops.
+//! Computes one routing table, and updates it when the graph changes.
+//!
+//! A single search from this gateway would give the next hops, but not the backups, which depend on
+//! the peers' own shortest paths. So there is one search from each peer. A destination's next hops
+//! are the peers with the lowest sum of the link's cost and the remaining distance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,6 +58,7 @@ impl Table {
         let leans = |route: Option<&Route>| {
             route.is_some_and(|route| route.next_hops.iter().any(|hop| names.contains(hop)))
         };
+        // A change of the distance to this gateway can affect the backup of every route.
         let all = gateways.contains(&distances.me);
         let others = graph.gateways().filter(|(number, ..)| *number != distances.me);
         for (number, gateway, _) in others.filter(|_| !gateways.is_empty()) {
@@ -101,15 +106,17 @@ pub(super) struct TableChanges<'a> {
     pub(super) regions: &'a BTreeSet<usize>,
 }
 
-/// The gateway whose routes are computed, with the distances from each of its peers.
+/// The distances from each peer of one gateway to all other gateways, from which its routes are
+/// computed.
 #[derive(Debug)]
 pub(super) struct PeerDistances {
     pub(super) me: usize,
     /// `None` if other gateways may not send through this one.
     own: Option<OwnDistances>,
-    /// The peers that may lead to any region.
+    /// The peers that may pass frames on to other regions.
     pub(super) carriers: Vec<Peer>,
-    /// The peers that lead only to their own region, by the number of that region.
+    /// The peers that may pass frames on only within their own region, by the number of that
+    /// region.
     pub(super) dead_ends: BTreeMap<usize, Vec<Peer>>,
 }
 
@@ -120,7 +127,7 @@ struct OwnDistances {
     distances: Distances,
 }
 
-/// A peer to which frames may be sent.
+/// A peer to which frames may be sent, with the result of the search from it.
 #[derive(Debug)]
 pub(super) struct Peer {
     pub(super) number: usize,
@@ -152,7 +159,8 @@ impl PeerDistances {
         let mut dead_ends: BTreeMap<usize, Vec<Peer>> = BTreeMap::new();
         for edge in graph.edges_for(vertex, origin) {
             let mut peer = Peer::new(graph, edge, me, origin);
-            // A sibling may send frames back to us, even if our region is a dead end.
+            // A sibling is never treated as a dead end, even if our region is one. It may send
+            // frames back to us, and only the full search accounts for that.
             match graph.dead_end(edge.to, origin).filter(|region| *region != vertex.region) {
                 Some(region) => {
                     peer.distances = Distances::Region(graph.distances_in_dead_end(edge.to));
@@ -168,10 +176,10 @@ impl PeerDistances {
     }
 
     /// Updates the distances after changes in the graph. Returns the gateways, by number, to which
-    /// a distance has changed. Returns `None` if it is less work to start again: our own links or
-    /// distances have changed, and they bound the searches of all peers.
+    /// a distance has changed. Returns `None` if our own links or distances have changed. These
+    /// bound the searches of all peers, so it is then less work to start again.
     ///
-    /// A search stays valid if no changed edge was on a shortest path and none makes a path
+    /// A search stays valid if no changed edge was on a shortest path, and none makes a path
     /// shorter. In a fabric with many links, a change therefore repeats the searches of only one or
     /// two peers.
     pub(super) fn change(
@@ -218,6 +226,7 @@ impl PeerDistances {
     /// Returns the complete table.
     pub(super) fn table(&self, graph: &Graph) -> Table {
         let mut table = Table::default();
+        // Reporting this gateway as changed makes `refresh` compute every route.
         let changes = TableChanges { gateways: &[self.me].into(), regions: &BTreeSet::new() };
         table.refresh(graph, self, changes);
         table
@@ -250,6 +259,7 @@ impl PeerDistances {
         self.carriers.iter().chain(there.into_iter().flatten()).filter_map(path).collect()
     }
 
+    /// Returns the route that uses the cheapest of these paths, which all lead to `ends`.
     fn route_over(&self, graph: &Graph, ends: &[usize], paths: Vec<Path<'_>>) -> Option<Route> {
         let cost = paths.iter().map(Path::cost).min()?;
         let (best, others): (Vec<_>, Vec<_>) =
@@ -263,8 +273,8 @@ impl PeerDistances {
         })
     }
 
-    /// Returns the best loop-free alternate: one that also avoids the next hops, if there is one,
-    /// and then the cheapest.
+    /// Returns the best loop-free alternate. It prefers a peer whose paths also avoid the next
+    /// hops, because that still works if a next hop has died, and then the cheapest.
     fn backup(&self, graph: &Graph, best: &[Path<'_>], others: &[Path<'_>]) -> Option<Backup> {
         let cost = best.first()?.cost();
         let passable = self.own.is_some();
@@ -308,7 +318,8 @@ impl Peer {
     /// other paths.
     fn bound(&self, own: Option<&OwnDistances>, to: usize) -> u64 {
         let (Some(own), Some(back)) = (own, self.back) else { return UNREACHABLE };
-        // A gateway that we cannot reach cannot be reached by a peer.
+        // If we cannot reach a gateway, neither can this peer, or we would reach it through the
+        // peer. A bound of 0 leaves it out of the search.
         own.distances.to(to).checked_add(back).unwrap_or(0)
     }
 
@@ -330,7 +341,8 @@ impl Path<'_> {
 }
 
 /// Returns true if a changed edge may change the result of a search: it was on a shortest path, or
-/// makes a path shorter. The search ignored paths to the end of the edge that reach `bound`.
+/// it makes a path shorter. `bound` is the distance from which the search ignored paths to the
+/// edge's end.
 fn touches(distances: &Distances, shift: &Shift, bound: u64) -> bool {
     let (from, to) = (distances.to(shift.from), distances.to(shift.to));
     if from == UNREACHABLE {
@@ -340,8 +352,9 @@ fn touches(distances: &Distances, shift: &Shift, bound: u64) -> bool {
     was_on_path || shift.after.is_some_and(|cost| from + cost < to.min(bound))
 }
 
-/// Returns the peers of the paths that are not the shortest, or `None` if there are none. Gateways of
-/// the destination come before cheaper paths, because a frame cannot get stuck there again.
+/// Returns the peers whose paths are not the shortest, in the order in which to try them, or `None`
+/// if there are none. Paths over suspect links come last. Among the others, peers in the
+/// destination region come before cheaper paths, because a frame cannot get stuck again there.
 fn escapes(graph: &Graph, paths: &[Path<'_>]) -> Option<Vec<GatewayId>> {
     let shortest = paths.iter().map(Path::cost).min()?;
     let mut others: Vec<&Path<'_>> = paths.iter().filter(|path| path.cost() > shortest).collect();

@@ -1,8 +1,34 @@
-//! The adverts of all gateways, and the protocol by which the gateways agree on them.
+//! The adverts of all gateways, and the protocol by which gateways agree on them.
 //!
-//! An advert is flooded when it changes. Peers repair what a lost link has swallowed by their
-//! [`exchange`] of checksums and digests. An advert is kept for as long as the [`presence`] of its
-//! gateway lasts, and [`sharing`] decides which links carry it.
+//! Each gateway describes itself in signed adverts: its links (its *topology*, which includes its
+//! address for peers that gossip does not reach), its region's collectives (its *offer*), and its
+//! hints. A *stamp*, which consists of the process's incarnation and a version, shows which of two
+//! adverts is newer. All gateways compute their routes from these adverts, so they need the same
+//! ones.
+//!
+//! A link-state protocol usually floods every advert again at intervals, so that lost ones are
+//! repaired and those of dead routers expire. That would make the traffic of an idle fabric grow
+//! with its size. Here, an advert is flooded when it changes, and two other mechanisms replace the
+//! refresh:
+//!
+//! - Peers [`exchange`] a checksum of their adverts every 30 s by default, and repair any
+//!   difference.
+//! - An advert is *held*, and does not expire, for as long as working links lead to its creator.
+//!   See [`presence`].
+//!
+//! For example, `ap-1` is linked only with `us-1`. When `ap` gains a collective, `ap-1` sends a new
+//! offer, and `us-1` passes it on to `eu-1`. If a failing link loses it there, their next checksums
+//! differ, and `eu-1` fetches it. If `ap-1` dies, `us-1` advertises that their link is gone, and
+//! the adverts of `ap-1` expire everywhere.
+//!
+//! A signature does not show that an advert is current, so a relayed advert is accepted only up to
+//! the age [`AGE_MAX`]. Otherwise, a peer could bring back a gateway that is long gone by replaying
+//! its adverts. A gateway that needs an older advert gets a copy that its creator has just signed
+//! again. The cost is that a gateway which starts waits for a round trip to each other gateway, for
+//! at most 5 s, and learns nothing about those that cannot be reached.
+//!
+//! [`sharing`] decides which links carry an advert: a hub passes no advert of one spoke on to
+//! another.
 
 mod exchange;
 mod presence;
@@ -40,11 +66,11 @@ use crate::{
 /// Least time between two versions of one of our adverts, so that a burst of changes becomes one
 /// advert.
 const SPACING: Duration = Duration::from_millis(20);
-/// Limit on the age of an advert that another gateway than its creator sends. It leaves room for
+/// Limit on the age of an advert that is relayed, and not sent by its creator. It allows for
 /// adverts that are about to expire, and for clocks that are wrong by several minutes.
 const AGE_MAX: Duration = Duration::from_secs(600);
-/// Interval between refreshes of an advert with orders. A gateway that restarts without its files
-/// learns them from its own advert, which therefore must not reach [`AGE_MAX`].
+/// Interval between refreshes of an advert with orders to observe. A gateway that restarts learns
+/// these orders from its own earlier advert, which therefore must not reach [`AGE_MAX`].
 const ORDERS_REFRESH: Duration = Duration::from_secs(240);
 
 /// The adverts that this gateway knows, and those that its peers still need.
@@ -67,7 +93,7 @@ pub(crate) struct Adverts {
     advertised: BTreeMap<AdvertKind, (AdvertContent, Duration)>,
     /// The exchange with each peer that has a link.
     exchanges: BTreeMap<GatewayId, Exchange>,
-    /// The renewals that this gateway has asked for. Limit: one for each advert that is kept.
+    /// The renewals that this gateway has requested. Limit: one for each advert that is kept.
     renewals: BTreeMap<AdvertKey, Request>,
     presences: Presences,
 }
@@ -147,7 +173,7 @@ impl Adverts {
         self.task.begin(now)
     }
 
-    /// Takes what our seeds agree on. Returns true if the patterns have changed.
+    /// Sets the patterns for sites on which our seeds agree. Returns true if they have changed.
     pub(crate) fn set_agreement(&mut self, agreement: SeedAgreement) -> bool {
         self.sharing.sites.set_agreement(agreement)
     }
@@ -156,11 +182,13 @@ impl Adverts {
     pub(crate) fn follow_clock(&mut self, now: Now) {
         self.stamps.follow_clock(now.unix);
         self.database.roster.wake(now.mono);
-        // With the wrong time, others may have refused our adverts, and this gateway theirs.
+        // While our clock was wrong, peers may have refused our adverts, and we may have refused
+        // theirs.
         self.review_refusals();
     }
 
-    /// Raises our stamps above an advert in our name. Returns `None` if they were higher already.
+    /// Raises our stamps above that of an advert in our name, for example one from before a
+    /// restart. Returns `None` if they were higher already.
     pub(crate) fn exceed(&mut self, theirs: &AdvertDraft) -> Option<Rival> {
         self.stamps.exceed_advert(theirs)
     }
@@ -182,7 +210,8 @@ impl Adverts {
         is_forgotten
     }
 
-    /// Removes all that a gateway has advertised, and the earlier keys of its region.
+    /// Removes everything that a gateway has advertised, and the earlier signing keys of its
+    /// region.
     pub(crate) fn distrust(&mut self, gateway: &GatewayId) {
         if let Some(region) = self.database.region_of(gateway).cloned() {
             self.database.forget_old_keys(&region);
@@ -220,6 +249,7 @@ impl Adverts {
                 None => now.mono,
                 Some((before, at)) if *before != content => *at + SPACING,
                 Some((_, at)) if has_lasting_orders(&content) => *at + ORDERS_REFRESH,
+                // Any other unchanged advert is not sent again. This only schedules the next check.
                 Some(_) => now.mono + self.refresh,
             };
             if due <= now.mono {
@@ -272,6 +302,7 @@ impl Adverts {
         let mut actions = match taken {
             Taken::Full => return Vec::new(),
             Taken::Known => return self.on_repeated(advert, from, peers, now),
+            // Only the date is new, so only the peers that wait for a renewal need it.
             Taken::Renewed => Vec::new(),
             Taken::Refreshed | Taken::Changed => self.flood(advert, taken, from, peers),
         };
@@ -311,7 +342,8 @@ impl Adverts {
         all.filter(|(gateway, _)| **gateway != self.me && self.is_live(gateway, routes))
     }
 
-    /// Sends a newer advert to the peers, except for those that wait for it.
+    /// Sends a newer advert to the peers. Leaves out those that wait for it, because
+    /// [`Self::pass_to_waiting_peers`] serves them.
     fn flood(
         &self,
         advert: &Advert,
@@ -320,10 +352,11 @@ impl Adverts {
         peers: &Peers,
     ) -> Vec<Action> {
         let (maker, key) = (&advert.draft.gateway, advert.draft.key());
-        // A topology or a refresh from its creator is not passed on to peers that have a working link
-        // with the creator. In a full mesh this takes one message for each peer, not one for each pair.
-        // If that link fails, the creator's next topology shows it and is passed on, and a checksum
-        // finds a lost refresh. Other news goes to all peers, because no later advert replaces it.
+        // A topology or a refresh that comes straight from its creator is not passed on to the
+        // creator's other peers, because they get it directly. In a full mesh, that takes one
+        // message for each gateway instead of one for each pair. If such a link fails, the
+        // creator's next topology shows that and is passed on, and a checksum detects a lost
+        // refresh. Other adverts go to all peers, because no later advert would replace a lost one.
         let is_replaceable = key.kind == AdvertKind::Topology || taken == Taken::Refreshed;
         let direct =
             self.database.topology(maker).filter(|_| is_replaceable && from == Some(maker));
@@ -342,8 +375,9 @@ impl Adverts {
         if key.kind.is_hint() { self.hints.advert(key) } else { self.database.advert(key) }
     }
 
-    /// Removes the known advert if only a wrong clock made it newer than this one. That is one of
-    /// ours, or one that was accepted while our clock was as wrong as that of its creator.
+    /// Removes the known advert if only a wrong clock gave it a higher stamp than this one, which
+    /// it would otherwise keep out. Such an advert is either our own, or was accepted while our
+    /// clock was as wrong as its creator's.
     fn forget_withdrawn(&mut self, draft: &AdvertDraft, now: Now) {
         let key = draft.key();
         let Some(known) = self.get(&key).map(|known| known.draft.stamp.incarnation) else {
@@ -369,7 +403,8 @@ pub(crate) fn is_outdated(draft: &AdvertDraft, now: Now) -> bool {
         && draft.made.unwrap_or_default().saturating_add(AGE_MAX) < now.unix
 }
 
-/// Returns true for an advert with orders that outlast a restart. An order to forward does not.
+/// Returns true for an advert with orders that stay in force after a restart. An order to observe
+/// does; an order to forward does not.
 fn has_lasting_orders(content: &AdvertContent) -> bool {
     let AdvertContent::Orders(all) = content else { return false };
     all.orders.iter().any(|order| order.is_stop)

@@ -1,10 +1,21 @@
-//! The second attempt for a request that hints sent to the wrong region.
+//! Makes a second attempt for a request that hints have sent to the wrong region.
 //!
 //! A filter matches some names that its region does not have, and a list of services may be
-//! outdated. So a request is kept if regions were left out of it. If every region that should have
-//! its node or service reports that it has not, the request goes to the regions that were left out:
-//! for a node to all of them, for a service to the nearest. No region gets a request twice, and a
-//! missing receipt causes no second attempt.
+//! outdated. So whenever hints leave regions out, the gateway keeps a copy of the request until the
+//! chosen regions have sent their receipts.
+//!
+//! For example, `web9` has just started in `ap`, and is not in its hints yet. The filter of `us`
+//! matches that name by chance, so a request from `eu` goes only to `us`. The receipt of `us`
+//! reports that it has no such node. The gateway in `eu` then sends the request to `ap`. A request
+//! for a node goes to all regions that were left out. One for a service goes only to the nearest,
+//! because a service request must run only once.
+//!
+//! The invariant is that no region gets a request twice. So the second attempt goes only to regions
+//! that were left out of the first, and only after *every* chosen region has reported that it lacks
+//! the node or the service. A missing receipt causes no second attempt, because the request may
+//! have run.
+//!
+//! `parts/ledger/fallbacks.rs` stores the kept requests, and matches receipts with them.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -35,7 +46,7 @@ use crate::{
 /// Limit on the identities in a frame of a second attempt: at most 64 KiB of names.
 const IDENTITIES_MAX: usize = 256;
 
-/// A request that has just been decided about.
+/// A request, with the decision about which regions get it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Decided<'a> {
     pub(crate) request: &'a IncomingRequest,
@@ -44,7 +55,8 @@ pub(crate) struct Decided<'a> {
     pub(crate) record: RecordId,
 }
 
-/// The nodes of one request that a second attempt goes to, by region.
+/// The second attempts for one request that has several nodes, grouped by region so that they can
+/// share frames.
 struct Gathered {
     request: Arc<KeptRequest>,
     since: Duration,
@@ -52,11 +64,14 @@ struct Gathered {
 }
 
 impl Gateway {
-    /// Keeps a request if its decision relies on hints that may be wrong. The caller must pass the
-    /// returned id on to the frames of the request.
+    /// Keeps a copy of a request if its decision relies on hints that may be wrong. Returns the
+    /// copy's id, which the caller must pass on to the request's frames, so that their receipts can
+    /// be matched with it.
     pub(crate) fn keep_fallback(&mut self, decided: Decided<'_>) -> Option<CopyId> {
         let Decided { request, decision, .. } = decided;
         let left_out = left_out(&decision.candidates);
+        // A rule's refusal is not reported while the node seems to be in our own region, where the
+        // request needs no gateway. It must be reported if the node turns out not to be here.
         let refusal = decision.is_for_own_node.then(|| decision.refusal()).flatten();
         if left_out.is_empty() && refusal.is_none() {
             return None;
@@ -65,7 +80,10 @@ impl Gateway {
         let mut unconfirmed = None;
         if let Some(node) = request.target.only_node().map(IdentityHash::of) {
             match self.hints.listing(collective, node, self.view()) {
+                // Our exact list has the node, so the request has reached it.
                 Listing::Listed => return None,
+                // Only a sibling has the exact list. Its filter may match by chance, so it has to
+                // confirm the node, just as another region would.
                 Listing::KnownTo(_) => unconfirmed = Some(node),
                 Listing::Unlisted => {}
             }
@@ -115,8 +133,8 @@ impl Gateway {
         }
     }
 
-    /// Corrects the record of a request. One that had stayed in our region now counts as sent, or
-    /// as refused.
+    /// Updates the request's record with the second decision. A request that had stayed in our
+    /// region now counts as sent or as refused, and no longer as local.
     fn record_reconsidered(&mut self, fallback: &Fallback, decision: &Decision) {
         let KeptRequest { head, payload, facts, .. } = &*fallback.request;
         let id = head.id.as_str();
@@ -161,8 +179,9 @@ impl Gateway {
 }
 
 impl Decider<'_> {
-    /// Decides which of the regions that were left out get a request now. Halts, policies and
-    /// joined brokers may have changed since the first decision.
+    /// Decides which of the regions that were left out get the request now. The checks are
+    /// repeated, because halts, policies and joined brokers may have changed since the first
+    /// decision.
     fn reconsider(&self, fallback: &Fallback) -> Decision {
         let KeptRequest { head, facts, .. } = &*fallback.request;
         // A service request has left our region only because no local service took it.
@@ -175,7 +194,8 @@ impl Decider<'_> {
             intent: self.rules.intent(),
             table: self.view.fabric.routes.peek(self.view.region()),
         };
-        // A request that has left the region has paid its caller's rate already.
+        // A request that has already left the region was counted towards its caller's rate limit
+        // then. So only halts are checked again.
         let (departure, reached) = match &fallback.first {
             FirstAttempt::Sent(regions) => (check_halts(asked.intent.orders, head), &regions[..]),
             FirstAttempt::StayedLocal(_) => (self.rules.check_departure(&asked), &[][..]),
@@ -184,6 +204,8 @@ impl Decider<'_> {
         let check = |region: &RegionId| {
             departure.clone()?;
             self.check_destination(&asked, region)?;
+            // A region whose broker is joined with one from the first attempt has already received
+            // the request through that broker.
             let through = reached.iter().find(|other| joins.contains(other, region));
             through.map_or(Ok(()), |other| Err(Rejection::HeardThrough { through: other.clone() }))
         };
@@ -216,7 +238,8 @@ fn is_left_out(candidate: &Candidate) -> bool {
     matches!(&candidate.verdict, Verdict::Rejected(rejection) if rejection.is_by_hints())
 }
 
-/// Returns the regions in which a request has been published by the time of a second attempt.
+/// Returns the regions in which the first attempt has published the request. There are none for a
+/// service request, because a second attempt means that no service took it.
 fn reached(target: &Target, candidates: &[Candidate]) -> Vec<RegionId> {
     let is_published = !matches!(target, Target::Service { .. });
     let accepted = candidates.iter().filter(|candidate| is_published && candidate.is_accepted());

@@ -17,8 +17,9 @@ use crate::model::{hash::fnv1a_of, id::RegionId};
 
 /// The list of regions, as one gateway or operator knows it.
 ///
-/// Limits: see [`Room`](super::Room); further entries are refused. Only entries
-/// of today's keys count, so that a stolen key cannot fill the list for good.
+/// Limits: see [`Room`](super::Room); further entries are refused. Only entries that the currently
+/// configured keys have signed count towards the limits, so that a stolen key cannot fill the list
+/// for good.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegionList {
     pub(super) fabric: RegionId,
@@ -26,25 +27,27 @@ pub struct RegionList {
     pub(super) records: BTreeMap<RegionId, Record>,
 }
 
-/// The origin of entries, which decides about those that too few of today's keys have signed.
+/// The origin of new entries. It decides what happens to those that too few of the configured keys
+/// have signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Source {
-    /// A peer or a command. Such entries are refused.
+    /// A peer or a command. Entries with too few signatures are refused.
     Untrusted,
-    /// The configuration, or the sibling that supplies the first list. Such removals and revocations
-    /// are accepted, because they outlast their keys.
+    /// The configuration, or the sibling that supplies the first list. Removals and revocations are
+    /// accepted even with too few signatures, because they stay in force after their keys are
+    /// withdrawn.
     Trusted,
     /// A copy of a whole list, such as the stored one. All entries are kept, and admissions count once
     /// enough keys have signed them.
     Stored,
 }
 
-/// The result of a merge.
+/// The result of [`RegionList::merge`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Merged {
     /// The regions that have new entries or signatures.
     pub changed: BTreeSet<RegionId>,
-    /// The entries that were refused. Those that are known or outdated are not among them.
+    /// The entries that were refused, except for those that a known entry has already replaced.
     pub refused: Vec<(Digest, EntryRefusal)>,
 }
 
@@ -112,7 +115,8 @@ impl RegionList {
             let region = offered.entry.region.clone();
             let known = self.records.get(&region);
             if !known.is_some_and(|record| record.contains(&offered.id)) {
-                // Old join files and stored lists still have the revocations that were merged.
+                // Old join files and stored lists still contain revocations that a merger has
+                // absorbed. Adding them again would use up the space that the merger has freed.
                 if known.is_some_and(|record| record.has_absorbed(&offered)) {
                     continue;
                 }
@@ -182,7 +186,7 @@ impl RegionList {
         self.restrictions(region).filter(|signed| signed.is_revocation())
     }
 
-    /// Returns all that these revocations contain.
+    /// Returns everything that the region's revocations in force have revoked.
     #[must_use]
     pub fn revoked(&self, region: &RegionId) -> Revoked {
         let mut all = Revoked::default();
@@ -217,8 +221,9 @@ impl RegionList {
         others.find(|region| region.as_str().eq_ignore_ascii_case(name.as_str()))
     }
 
-    /// Returns true if a region is not a member only because too few keys have signed its admission.
-    /// `offered` are entries that were merged, but may have been refused for this reason.
+    /// Returns true if a region is not a member only because too few keys have signed its
+    /// admission. `offered` are the entries that were passed to [`Self::merge`], which may have
+    /// refused the admission for this reason.
     #[must_use]
     pub fn has_lapsed(&self, region: &RegionId, offered: &[Arc<SignedEntry>]) -> bool {
         let mut admissions = offered.iter().map(|signed| &**signed).chain(self.decider(region));
@@ -258,7 +263,8 @@ impl RegionList {
         self.read(region).into_iter().flat_map(Reading::shared).cloned().collect()
     }
 
-    /// Returns a checksum of these entries and of their keys, or `None` if there are none.
+    /// Returns a checksum of the entries that [`Self::shared`] returns and of their signers' keys,
+    /// or `None` if there are none.
     pub(crate) fn checksum(&self, region: &RegionId) -> Option<u64> {
         self.read(region).filter(|reading| reading.shared().next().is_some()).map(Reading::checksum)
     }
@@ -267,7 +273,8 @@ impl RegionList {
         Some(self.records.get(region)?.read(&self.signers))
     }
 
-    /// Checks whether a new entry is accepted. `used` is the weight of the list.
+    /// Checks whether a new entry is accepted. `used` is the number of bytes that the list already
+    /// counts towards its limit.
     fn check(&self, new: &SignedEntry, source: Source, used: usize) -> Result<(), EntryRefusal> {
         let region = || new.entry.region.clone();
         if new.entry.fabric != self.fabric {

@@ -9,26 +9,28 @@ use crate::model::id::RegionId;
 
 /// The least number of entries in a merger. Fewer would free little, and a merger is never merged again.
 const BATCH_MIN: usize = 8;
-/// The bytes of a digest in a list of JSON.
+/// The bytes that a digest takes in a JSON array: 64 digits, two quotes and a comma.
 const DIGEST_BYTES: usize = 67;
 /// An upper bound for the bytes of a merger besides its ids, keys and serial numbers.
 const HEAD_BYTES: usize = 1 << 10;
 
-/// The entries for one merger.
+/// The revocations that one merger would absorb.
 #[derive(Default)]
 struct Batch<'a> {
     entries: Vec<&'a SignedEntry>,
-    /// An upper bound for the bytes that they take in it.
+    /// An upper bound for the bytes that they would take in the merger.
     bytes: usize,
 }
 
 impl RegionList {
-    /// Returns the mergers that make room for these new revocations of a region, as far as possible.
+    /// Returns the mergers that free enough space for these new revocations of a region, or as much
+    /// as possible.
     ///
-    /// Returns none while the revocations fit, because merged certificates can only be reinstated together.
+    /// Returns no mergers while the revocations fit, because merged certificates can only be
+    /// reinstated together.
     #[must_use]
     pub fn mergers_for(&self, region: &RegionId, new: &[SignedEntry]) -> Vec<Revoked> {
-        // Gateways have a reserve.
+        // Revocations of gateways need no merger, because they can use a reserve.
         let needing = new.iter().filter(|signed| {
             signed.entry.content.revoked().is_some_and(|revoked| revoked.gateways.is_empty())
         });
@@ -56,7 +58,8 @@ impl RegionList {
     /// Returns all possible mergers, the oldest entries first. Those of CRLs come before those of
     /// single certificates, which lose their notes. Revocations of gateways are never merged.
     fn batches(&self, region: &RegionId) -> Vec<Batch<'_>> {
-        // The operator must not sign what only a withdrawn key, or a thief, has revoked.
+        // The operator will sign the merger. It must not include revocations that only a withdrawn
+        // key has signed, because a thief may have made them.
         let mut small: Vec<_> = self
             .revocations(region)
             .filter(|signed| weight(signed) == WEIGHT_MIN && have_signed(&self.signers, signed))

@@ -1,4 +1,8 @@
 //! The entries of one region, and which of them are in force.
+//!
+//! The region's admission is the best one that no entry replaces and that enough configured keys
+//! have signed. All removals and revocations that this admission does not lift are in force. A
+//! removal in force wins over the admission.
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
@@ -9,7 +13,8 @@ use super::{
 };
 use crate::model::{hash::fnv1a_of, id::RegionId};
 
-/// Limit on the admissions of a region, and on its removals. The least important ones go.
+/// Limit on the admissions of a region, and separately on its removals. Beyond it, the least
+/// important ones are removed.
 const KEPT_MAX: usize = 4;
 
 /// The entries of one region. Limits: [`KEPT_MAX`] admissions and removals; the list limits the
@@ -17,7 +22,7 @@ const KEPT_MAX: usize = 4;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Record(BTreeMap<Digest, Arc<SignedEntry>>);
 
-/// A record, as a gateway with these signers reads it.
+/// A region's entries, evaluated with the keys that one gateway accepts.
 #[derive(Clone, Copy)]
 pub(super) struct Reading<'a> {
     record: &'a Record,
@@ -55,8 +60,8 @@ pub struct RegionStatus {
     pub conflicts: Vec<Digest>,
     /// The revocations in force.
     pub revocations: Vec<Digest>,
-    /// Those of `entry` and `revocations` that too few of today's keys have signed. Other gateways
-    /// no longer accept them.
+    /// Those of `entry` and `revocations` that too few of the configured keys have signed. Other
+    /// gateways no longer accept them.
     pub unsigned: Vec<Digest>,
 }
 
@@ -69,8 +74,9 @@ impl Record {
         self.0.contains_key(id)
     }
 
-    /// Returns true if an entry names this one as an earlier admission. That entry's keys do not
-    /// matter, or the withdrawal of a key would put an older admission in force again.
+    /// Returns true if another entry names this admission as replaced. It does not matter who has
+    /// signed that entry. Otherwise, withdrawing its key would put the older admission in force
+    /// again.
     pub(super) fn is_replaced(&self, id: &Digest) -> bool {
         self.entries().any(|other| other.replaced().contains(id))
     }
@@ -80,6 +86,7 @@ impl Record {
         self.entries().any(|new| new.absorbs(old))
     }
 
+    /// Finds the admission that counts at a gateway with these signers.
     pub(super) fn read<'a>(&'a self, signers: &'a [Signers]) -> Reading<'a> {
         let counting = self.heads().filter(|head| have_signed(signers, head));
         Reading { record: self, signers, admission: counting.max_by_key(|head| rank(head)) }
@@ -97,8 +104,8 @@ impl Record {
         let ours = &known.sealed.signatures;
         let new = offered.sealed.signatures.iter().filter(|(key, _)| !ours.contains_key(key));
         let mut all: Vec<_> = ours.iter().chain(new).collect();
-        // Signatures of unknown keys are kept for gateways with other signers. Any peer can make
-        // such signatures, so they must not take the room of those that count here.
+        // Signatures of unknown keys are kept, because other gateways may have other signers. But
+        // any peer can make such signatures, so at the limit, those of our own signers come first.
         all.sort_by_key(|(key, _)| !signers.iter().any(|group| group.keys.contains(key)));
         let kept = all.into_iter().take(SIGNATURES_MAX);
         let kept: BTreeMap<_, _> = kept.map(|(key, signature)| (*key, *signature)).collect();
@@ -107,7 +114,8 @@ impl Record {
         }
     }
 
-    /// Removes the admissions that later entries make needless, and what exceeds the limits.
+    /// Removes the admissions that later entries make redundant, and the entries beyond
+    /// [`KEPT_MAX`].
     pub(super) fn prune(&mut self, signers: &[Signers]) {
         let admissions = self.entries().filter(|old| old.is_admission());
         let needless = admissions.filter(|old| self.entries().any(|new| covers(new, old)));
@@ -127,7 +135,8 @@ impl Record {
         }
     }
 
-    /// Returns the admissions that no entry replaces.
+    /// Returns the admissions that no entry replaces. There are several if operators made changes
+    /// without knowing of each other's.
     fn heads(&self) -> impl Iterator<Item = &SignedEntry> {
         self.entries().filter(|signed| signed.is_admission() && !self.is_replaced(&signed.id))
     }
@@ -177,8 +186,8 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Returns the entries that peers get: those that today's keys have signed, and all removals
-    /// and revocations in force.
+    /// Returns the entries that peers get: those that the configured keys have signed, and all
+    /// removals and revocations in force.
     pub(super) fn shared(self) -> impl Iterator<Item = &'a Arc<SignedEntry>> {
         let is_shared = move |signed: &&Arc<SignedEntry>| {
             have_signed(self.signers, signed) || !(signed.is_admission() || self.is_lifted(signed))
@@ -201,13 +210,15 @@ impl<'a> Reading<'a> {
     }
 }
 
-/// Returns the order of entries that do not name each other. It is the same at every gateway.
+/// Returns a key that decides between entries which do not name each other: the highest wins. The
+/// digest breaks ties, so that all gateways choose the same entry.
 pub(super) fn rank(signed: &SignedEntry) -> (u64, Digest) {
     (signed.entry.version, signed.id)
 }
 
-/// Returns true if `old` is so much older than `new` that `new` had no room to name it. Such an
-/// admission returns with an old join file, and is not a concurrent change.
+/// Returns true if `old` is so much older than `new` that it no longer fitted into the history that
+/// `new` names. Such an admission comes back with an old join file, and should not be reported as a
+/// conflicting change.
 fn is_beyond_history(old: &SignedEntry, new: &SignedEntry) -> bool {
     // Concurrent changes share a version, so a full history may span fewer versions than it has ids.
     const VERSIONS_MIN: u64 = NAMED_MAX as u64 / 2;
@@ -215,8 +226,9 @@ fn is_beyond_history(old: &SignedEntry, new: &SignedEntry) -> bool {
         && new.entry.version.saturating_sub(old.entry.version) >= VERSIONS_MIN
 }
 
-/// Returns true if `new` keeps every entry out that the admission `old` kept out. Otherwise `old`
-/// stays, so that a signer cannot make gateways forget the history of a region.
+/// Returns true if `new` replaces the admission `old`, and also every admission that `old`
+/// replaced. Only then can `old` be forgotten. Otherwise, a signer could erase a region's history,
+/// and earlier admissions could be replayed.
 fn covers(new: &SignedEntry, old: &SignedEntry) -> bool {
     let named = |id: &Digest| new.replaced().contains(id);
     named(&old.id) && new.entry.version >= old.entry.version && old.entry.replaces.iter().all(named)

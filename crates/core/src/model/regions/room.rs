@@ -1,4 +1,8 @@
-//! The limits of the list, and how much of them the revocations of a region use.
+//! The size limits of the list, and how much of them a region's revocations use.
+//!
+//! Revocations accumulate, for example with each CRL that operators import. A full list must still
+//! accept the entries that are urgent. So a listed region can always be removed, and revocations of
+//! gateways and of single certificates may use a reserve.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,10 +13,11 @@ use crate::model::id::RegionId;
 const LIST_BYTES_MAX: usize = 32 << 20;
 /// Limit on the revocations of one region, in bytes.
 pub(super) const REVOKED_BYTES_MAX: usize = 1 << 20;
-/// Further room for revocations of gateways, so that those of users cannot use it up.
+/// Additional bytes for revocations of gateways, so that revocations of users cannot crowd them
+/// out.
 const GATEWAY_RESERVE: usize = 256 << 10;
-/// The part of that room that single certificates may use too, so that CRLs cannot keep an operator
-/// from revoking a user.
+/// The part of [`GATEWAY_RESERVE`] that revocations of single certificates may use too, so that
+/// large CRLs cannot keep an operator from revoking a user.
 const CERTIFICATE_RESERVE: usize = GATEWAY_RESERVE / 2;
 /// The least size with which an entry counts towards these limits, so that they limit the number of
 /// entries too.
@@ -35,23 +40,25 @@ impl Room {
     pub const FULL: usize = 100;
 }
 
-/// The order in which offered entries get room. If they fit into one list, they then fit into another.
+/// The sequence in which a merge adds entries. Entries that fit into one gateway's list must also
+/// fit into another's, where they may all arrive at once. So those that free space come first, and
+/// those that may use a reserve come last.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Turn {
-    /// An admission or a removal. It may lift revocations.
+    /// An admission or a removal. An admission may free space by lifting revocations.
     Decision,
-    /// A merger of entries that the list has.
+    /// A merger that is smaller than the stored revocations that it absorbs.
     FreesRoom,
-    /// Another revocation. Those that may use a reserve must not take the room of the others.
+    /// Any other revocation, with the reserve that it may use.
     TakesRoom { reserve: usize, is_single: bool },
 }
 
 impl RegionList {
-    /// Returns the use of the room for the revocations of a region.
+    /// Returns how much of the space for a region's revocations is in use.
     #[must_use]
     pub fn room(&self, region: &RegionId) -> Room {
         let used = self.revoked_weight(region, Source::Untrusted);
-        // The last bytes count as used, because no entry fits into them.
+        // A remainder of less than `WEIGHT_MIN` counts as used, because no entry fits into it.
         let percent = |bytes: usize| (bytes + WEIGHT_MIN - 1) * Room::FULL / REVOKED_BYTES_MAX;
         Room { used: percent(used), merged: percent(used.saturating_sub(self.mergeable(region))) }
     }
@@ -66,7 +73,8 @@ impl RegionList {
         }
     }
 
-    /// Returns true if a new entry is within the limits. `used` is the weight of the whole list.
+    /// Returns true if a new entry is within the limits. `used` is the total [`weight`] of the
+    /// list.
     pub(super) fn has_room_for(&self, new: &SignedEntry, source: Source, used: usize) -> bool {
         let region = &new.entry.region;
         // A full list must not keep a member from being removed, or its entries from being merged.
@@ -93,8 +101,8 @@ impl RegionList {
         self.weight(self.revocations(region), source) + self.lifted_weight(region)
     }
 
-    /// Returns the weight of lifted entries. They count with their own size, because an admission
-    /// limits their number.
+    /// Returns the bytes of the lifted entries. [`WEIGHT_MIN`] does not apply to them, because an
+    /// admission can lift only a limited number.
     fn lifted_weight(&self, region: &RegionId) -> usize {
         let Some(admission) = self.read(region).and_then(|reading| reading.admission) else {
             return 0;
@@ -118,11 +126,12 @@ impl RegionList {
     }
 }
 
+/// Returns the number of bytes with which an entry counts towards the limits.
 pub(super) fn weight(signed: &SignedEntry) -> usize {
     signed.sealed.text.len().max(WEIGHT_MIN)
 }
 
-/// Returns the room that an entry may use beyond the limit for its region.
+/// Returns the bytes that an entry may use beyond the limit for its region.
 fn reserve(signed: &SignedEntry) -> usize {
     match signed.entry.content.revoked() {
         Some(revoked) if !revoked.gateways.is_empty() => GATEWAY_RESERVE,

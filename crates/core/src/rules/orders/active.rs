@@ -21,13 +21,13 @@ pub(crate) struct OrderOrigin {
     pub(crate) reason: String,
 }
 
-/// The orders in force here, by matter.
+/// The orders in force here, by target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ActiveOrders {
     collectives: BTreeMap<Collective, OrderOrigin>,
     callers: BTreeMap<Pattern, OrderOrigin>,
     pairs: BTreeMap<(RegionId, RegionId), OrderOrigin>,
-    /// An alarm for each halt. The fields above have only one halt about each matter.
+    /// An alarm for each halt. The fields above have only one halt for each target.
     halted: BTreeSet<Alarm>,
     /// Links that are taken out of use, by the other region.
     links: BTreeMap<RegionId, OrderOrigin>,
@@ -76,7 +76,7 @@ impl ActiveOrders {
         self.links.contains_key(region)
     }
 
-    /// Returns the region whose order about this matter is in force. If several have given one, and
+    /// Returns the region whose order with this target is in force. If several have given one, and
     /// ours is among them, that is our region.
     pub(crate) fn origin(&self, stop: &Stop) -> Option<&RegionId> {
         let origin = match stop {

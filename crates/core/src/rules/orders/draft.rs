@@ -1,4 +1,5 @@
-//! Turns the command of an operator into an order, which names the orders that it ends.
+//! Turns an operator's command into an order: chooses the orders that it ends, and a date that is
+//! unique as its id.
 
 use std::{
     cmp::Reverse,
@@ -15,21 +16,22 @@ use crate::model::order::{
     OrderEntry, OrderGiven, OrderId, OrderTerms,
 };
 
-/// The need to name an order. Beyond [`ORDERS_NAMED_MAX`], the oldest with the least need go.
+/// The importance of naming an order in a new one. If there are more than [`ORDERS_NAMED_MAX`]
+/// candidates, the least important are left out, the oldest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Need {
-    /// A later order of its own region has ended it.
+    /// A later order of the same region has already ended it.
     Withdrawn,
-    /// This gateway does not have it, but another one may.
+    /// This gateway does not have the order, but another gateway may.
     Unknown,
-    /// This gateway has it.
+    /// This gateway has the order.
     Held,
-    /// It stops something here.
+    /// The order is in force at this gateway.
     Active,
 }
 
 impl Matter {
-    /// Returns the order that an operator gives now. It takes effect whatever dates the known orders
+    /// Returns the order for an operator's command. It takes effect whatever dates the known orders
     /// have, because it names those that it ends.
     pub(super) fn draft(
         &self,
@@ -41,14 +43,17 @@ impl Matter {
         let OrderGiven { stop, is_stop, by, reason, lasts, .. } = given;
         let until = if is_stop { end_of(lasts, unix) } else { ends.kept.max(end_of(None, unix)) };
         let mut order = Order { stop, is_stop, by, reason, made: unix, until, ends: None };
-        // The orders that 0.2.0 has stored decide by the date, in whole seconds if they have no end.
+        // Dates still decide against orders that release 0.2.0 has stored, so the new order is
+        // dated after the known ones. That release compares whole seconds if an order never
+        // expires.
         let is_near = |entry: &&OrderEntry| entry.order.made <= unix.saturating_add(AHEAD_MAX);
         let earlier = self.entries().filter(is_near).filter(|entry| following.follows(entry));
         order.made = earlier.map(|entry| time_after(&entry.order)).fold(unix, Duration::max);
         if order.is_forever() && order.made.subsec_nanos() > 0 {
             order.made = time_after(&order);
         }
-        // A clock that was set back repeats dates, and another region can name future ones.
+        // The date is the order's id, and must be unused. A clock that was set back repeats dates.
+        // Another region may also have named a future id, which would end the order at once.
         let named =
             self.entries().flat_map(named).cloned().chain(self.entries().map(OrderEntry::id));
         let taken: BTreeSet<_> =
@@ -59,7 +64,8 @@ impl Matter {
         Order { ends: Some(ends), ..order }
     }
 
-    /// Returns the orders that a new one of our region ends.
+    /// Returns the orders that a new order of our region ends, and how long gateways must remember
+    /// that.
     fn ended_by(
         &self,
         given: &OrderGiven,
@@ -75,14 +81,16 @@ impl Matter {
                 if self.is_active(entry, following, unix) { Need::Active } else { Need::Held };
             let known = needs.entry(entry.id()).or_insert(need);
             *known = need.max(*known);
+            // Repeat the names in our earlier orders, so that the new order supersedes them.
             if is_ours && entry.suppliers.is_empty() {
                 for id in named(entry) {
                     needs.entry(id.clone()).or_insert_with(|| self.need_of_inherited(id));
                 }
                 kept_until = kept_until.max(kept(entry));
             }
-            // Where our region is not followed, another region's halt holds on, and can come back
-            // from there at any time.
+            // Another region's halt stays in force wherever our region is not followed, and can
+            // come back from there at any time. So our lift must be kept for as long as that halt
+            // lasts.
             let limit = if is_ours { unix.saturating_add(LIFT_KEPT) } else { FOREVER };
             if entry.order.is_stop {
                 kept_until = kept_until.max(limit.min(entry.order.until));
@@ -94,6 +102,7 @@ impl Matter {
         EndedOrders { orders, kept: kept_until }
     }
 
+    /// Returns true if the order for this command should name a stored order as ended.
     fn is_ended_by(
         &self,
         entry: &OrderEntry,
@@ -105,18 +114,19 @@ impl Matter {
         if entry.region == *following.ours {
             !(spares(given, order, unix) && self.could_hold(entry, unix))
         } else if given.is_stop {
-            // A lift that 0.2.0 has stored with a later date would end the new halt.
+            // A halt leaves the orders of other regions alone, with one exception: a lift of
+            // release 0.2.0 that is dated in the future would end the new halt.
             given.stop.is_halt() && !order.is_stop && order.ends.is_none() && order.made > unix
         } else {
-            // The lift also counts in regions with another policy. It must not end a halt there that
-            // our operator could not lift here.
+            // Name only the halts that our operator may lift here. The lift also counts in regions
+            // with another policy, and must not end further halts there.
             given.terms != OrderTerms::OwnOnly
                 && following.is_shared(&given.stop)
                 && self.is_active(entry, following, unix)
         }
     }
 
-    /// Returns the need to repeat a name from an earlier order of our region.
+    /// Returns the importance of repeating a name from an earlier order of our region.
     fn need_of_inherited(&self, id: &OrderId) -> Need {
         let mut of_region = self.entries().filter(|entry| entry.region == id.region);
         if of_region.clone().any(|entry| entry.order.made == id.made) {
@@ -129,11 +139,13 @@ impl Matter {
     }
 }
 
-/// Returns true if a new halt must leave a halt of our region, because that lasts as long.
+/// Returns true if a new halt must leave an existing halt of our region in force, because the
+/// operator asked not to shorten it and it lasts at least as long.
 pub(super) fn spares(given: &OrderGiven, old: &Order, unix: Duration) -> bool {
     given.is_stop && given.terms == OrderTerms::NoShorten && old.until >= end_of(given.lasts, unix)
 }
 
+/// Returns the time at which an order with this duration expires, if it is given at `unix`.
 fn end_of(lasts: Option<Duration>, unix: Duration) -> Duration {
     if lasts == Some(FOREVER) {
         return FOREVER;
@@ -141,7 +153,7 @@ fn end_of(lasts: Option<Duration>, unix: Duration) -> Duration {
     unix.saturating_add(lasts.unwrap_or(ORDER_LASTS_MAX).min(ORDER_LASTS_MAX))
 }
 
-/// Returns the earliest date that release 0.2.0 takes for later than an order and its renewals.
+/// Returns the earliest date that release 0.2.0 treats as later than an order and all its renewals.
 fn time_after(order: &Order) -> Duration {
     if order.until.saturating_sub(order.made) > ORDER_LASTS_MAX {
         return Duration::from_secs(order.made.as_secs().saturating_add(1));

@@ -1,4 +1,5 @@
-//! The regions whose orders count at one gateway.
+//! Decides whose orders a gateway follows, and whose lifts can end the halts of other regions
+//! there.
 
 use crate::model::{
     id::RegionId,
@@ -34,17 +35,17 @@ impl Following<'_> {
         counts && entry.suppliers.iter().all(is_followed)
     }
 
-    /// Returns true if an order can end the halt of another region here. That of a site cannot,
-    /// because it does not reach the other sites.
+    /// Returns true if a lift can end another region's halt at this gateway. A site's lift cannot,
+    /// because it does not reach the other sites, which would then disagree with the rest.
     pub(super) fn may_lift(self, lift: &OrderEntry, halt: &OrderEntry) -> bool {
-        // A site may have another site's halt from before it knew its role. That site's lift can
-        // no longer arrive, so ours has to count.
+        // A site may have received another site's halt before it learnt that they are both sites.
+        // The other site's lift can no longer reach it, so its own lift has to count.
         let is_stranded = self.sites.is_apart(&halt.region);
         let counts = |region| !self.sites.contains(region) || (region == self.ours && is_stranded);
         self.is_shared(&lift.order.stop) && self.follows(lift) && lift.sources().all(counts)
     }
 
-    /// Returns true if the orders of all regions about this matter count together.
+    /// Returns true if this is a kind of order that one region may lift for another.
     pub(super) fn is_shared(self, stop: &Stop) -> bool {
         stop.is_halt() && self.policy.halts == Halts::Shared
     }

@@ -1,7 +1,12 @@
-//! The orders of all regions about one matter, and which of them end which.
+//! The orders of all regions that have the same target, and the rules for which of them end which.
 //!
-//! The set only grows, whatever the order of arrival. It loses an order only to another one that has
-//! all its effects, or when the order can have no effect any more.
+//! The result of adding orders does not depend on their sequence. An order is only removed when
+//! another one has all its effects, when it can no longer have any effect, or when a quota is full.
+//!
+//! For example, `eu` halts `web` (order 1), lifts the halt (order 2, which names 1), and halts it
+//! again (order 3). Order 3 names 2, and also repeats the name of 1. It therefore *supersedes*
+//! both, and gateways keep only order 3. If it named only 2, a gateway that returned with order 1
+//! in its file would bring that halt back.
 
 use std::{cmp::Reverse, time::Duration};
 
@@ -15,38 +20,42 @@ use crate::model::{
     },
 };
 
-/// Limit on the orders about one matter in one [`Account`]. The oldest ones go.
+/// Limit on the orders with one target in one [`Account`]. Beyond it, the oldest is removed.
 const OWNED_MAX: usize = 16;
-/// Limit on the replaced halts that an order remembers. There is more than one only if several
-/// gateways of a region took one at the same time.
+/// Limit on the replaced halts that an order remembers for display. There is more than one only if
+/// several gateways of a region accepted a halt at the same time.
 const REPLACED_MAX: usize = 4;
 
-/// The orders about one matter, the oldest first. Limit: [`OWNED_MAX`] for each account.
+/// The orders with one target, the oldest first. Limit: [`OWNED_MAX`] for each quota.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Matter(Vec<Held>);
 
-/// An order, and the result of the last review.
+/// An order in the store, with the state that [`Matter::review`] last computed for it.
 #[derive(Clone, Debug)]
 pub(super) struct Held {
     pub(super) entry: OrderEntry,
-    /// A hash of all that decides about its effect, and of the date of its signature.
+    /// A hash of everything that determines the order's effect, and of the date of its signature.
     pub(super) checksum: u64,
     /// The checksum before its signature was last replaced.
     pub(super) former_checksum: u64,
     pub(super) state: State,
-    /// True if it stops something here.
+    /// True if the order stops its target at this gateway.
     pub(super) is_active: bool,
-    /// True if it counts here.
+    /// True if this gateway follows the order's region and all its suppliers.
     pub(super) is_followed: bool,
-    /// False until the first review. The other results are guesses until then.
+    /// False until [`Matter::review`] has seen the order. Until then, the fields above are
+    /// estimates.
     pub(super) is_reviewed: bool,
 }
 
-/// The orders that share a limit. What a region passes on cannot displace its own orders, and what
-/// does not count here cannot displace what does.
+/// The key of a group of orders that share a storage limit.
+///
+/// The orders that a region has given and those that it has only supplied have separate quotas, so
+/// that a flood of the latter cannot evict the former. For the same reason, followed orders are
+/// separate from those that this gateway does not follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Account<'a> {
-    /// The region that has supplied the orders last, or else their own.
+    /// The last supplier of the orders or, if they have none, the region that gave them.
     pub(super) region: &'a RegionId,
     is_supplied: bool,
     is_followed: bool,
@@ -67,7 +76,8 @@ impl Held {
         }
     }
 
-    /// Returns true if an entry differs at most in its signature and in the notes of a gateway.
+    /// Returns true if an entry is the same order from the same suppliers. Its signature and local
+    /// notes may differ.
     fn is_copy(&self, other: &OrderEntry) -> bool {
         let OrderEntry { region, order, suppliers, .. } = &self.entry;
         *region == other.region && *order == other.order && *suppliers == other.suppliers
@@ -78,7 +88,8 @@ impl Held {
         self.entry.sealed = copy.sealed.clone();
         let is_later = std::mem::replace(&mut self.entry.renewed, copy.renewed) < copy.renewed;
         let before = std::mem::replace(&mut self.checksum, checksum(&self.entry));
-        // A later signature that could not be verified is worth fetching again, as trust may change.
+        // Only an older signature is known to add nothing. If a later one was replaced because it
+        // could not be verified, it is worth fetching again when trust changes.
         self.former_checksum = if is_later { before } else { self.checksum };
     }
 
@@ -92,16 +103,18 @@ impl Held {
     }
 }
 
-/// The use that a gateway has for an order.
+/// The state of a stored order, which decides whether peers get it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
-    /// Our operator has just given it, and peers get it once it is signed.
+    /// Our operator has just given the order. Peers get it once the driver has signed it.
     Unsigned,
-    /// Peers get it.
+    /// Peers get the order.
     Shared,
-    /// It is a halt whose lift all other gateways may have forgotten, so peers do not get it.
+    /// The order is a halt without an expiry, and this gateway was cut off for longer than
+    /// [`LIFT_KEPT`]. The others may have lifted the halt and forgotten the lift, so peers do not
+    /// get it.
     Outdated,
-    /// It has no effect any more, unless the clock turns out to be wrong.
+    /// The order no longer has any effect, unless the clock turns out to be wrong.
     Expired,
 }
 
@@ -118,10 +131,11 @@ impl Matter {
         self.0.retain(keep);
     }
 
-    /// Returns true if an order would add nothing.
+    /// Returns true if adding this order would change nothing.
     pub(super) fn covers(&self, new: &Held) -> bool {
         let is_known = |held: &&Held| covers(&held.entry, &new.entry);
-        // A copy from a peer proves that an outdated halt has not been lifted.
+        // A peer that still shares an outdated halt shows that it has not been lifted. Its copy is
+        // therefore news, and makes ours shared again.
         let is_renewed = |held: &Held| {
             new.is_followed && held.entry.order == new.entry.order && held.state != State::Shared
         };
@@ -131,7 +145,7 @@ impl Matter {
             .is_some_and(|held| held.state == State::Expired || !is_renewed(held))
     }
 
-    /// Adds an order, and removes those that it makes needless.
+    /// Adds an order, and removes those that it supersedes.
     pub(super) fn add(&mut self, new: &Held) {
         if let Some(known) = self.0.iter_mut().find(|held| held.is_copy(&new.entry)) {
             known.entry.notes.is_given_here |= new.entry.notes.is_given_here;
@@ -147,7 +161,8 @@ impl Matter {
             return;
         }
         let mut added = new.clone();
-        // An order from our own file has its notes already.
+        // An order from our own file already lists the halts that it replaced, which are gone by
+        // now.
         if added.entry.notes.replaced.is_empty() {
             added.entry.notes.replaced = self.replaced_by(&new.entry);
         }
@@ -163,7 +178,7 @@ impl Matter {
         }
     }
 
-    /// Returns the halts of its own region that a new order ends.
+    /// Returns the halts that a new order withdraws, so that operators can still see them.
     fn replaced_by(&self, new: &OrderEntry) -> Vec<ReplacedHalt> {
         let ended = self
             .entries()
@@ -175,14 +190,15 @@ impl Matter {
         replaced.take(REPLACED_MAX).collect()
     }
 
-    /// Returns the lift of another region that ends a halt here.
+    /// Returns the lift from another region that ends a halt at this gateway.
     fn lift_of(&self, halt: &OrderEntry, following: Following<'_>) -> Option<Box<Lift>> {
         if !halt.order.is_stop {
             return None;
         }
         let mut lifts =
             self.entries().filter(|lift| names(lift, halt) && following.may_lift(lift, halt));
-        // Later orders of the lifting region repeat the name, but have other operators.
+        // Later orders of the lifting region also name this halt, but other operators may have
+        // given them. So keep the lift that was noted first.
         if let Some(noted) = &halt.notes.lifted_by
             && lifts.clone().any(|lift| lift.region == noted.id.region)
         {
@@ -193,8 +209,8 @@ impl Matter {
         Some(Box::new(Lift { id: lift.id(), by }))
     }
 
-    /// Takes a signature from our driver. While the driver worked, the order may have been replaced,
-    /// or a sibling may have signed it.
+    /// Stores a renewed signature from our driver. Ignores it if, while the driver was signing, the
+    /// order was replaced or a sibling signed it with a later date.
     pub(super) fn renew(&mut self, signed: &OrderEntry, unix: Duration) {
         if let Some(known) = self.0.iter_mut().find(|held| held.is_copy(signed))
             && known.entry.credible_renewal(unix) <= signed.renewed
@@ -203,7 +219,7 @@ impl Matter {
         }
     }
 
-    /// Works out the state of each order at this time.
+    /// Recomputes the state of each order for this time and these rules.
     pub(super) fn review(&mut self, following: Following<'_>, unix: Duration) {
         let results = self.0.iter().map(|Held { entry, state, .. }| {
             let is_old = entry.compared.is_some_and(|day| day.saturating_add(LIFT_KEPT) < unix);
@@ -225,14 +241,14 @@ impl Matter {
         }
     }
 
-    /// Notes that this gateway would have learnt of a lift on this day.
+    /// Records that this gateway has missed no lift until this day.
     pub(super) fn note_compared(&mut self, day: Duration) {
         for held in self.0.iter_mut().filter(|held| held.state == State::Shared) {
             held.entry.compared = held.entry.compared.max(Some(day));
         }
     }
 
-    /// Returns true if an order stops its matter at a gateway with these settings.
+    /// Returns true if an order stops its target at a gateway with these rules.
     pub(super) fn is_active(
         &self,
         halt: &OrderEntry,
@@ -244,12 +260,14 @@ impl Matter {
             && !self.entries().any(|lift| names(lift, halt) && following.may_lift(lift, halt))
     }
 
-    /// Returns true if an order stops its matter wherever no lift of another region counts.
+    /// Returns true if an order is a stop that has neither expired nor been withdrawn. It then
+    /// applies wherever it is followed, unless another region's lift counts there.
     pub(super) fn could_hold(&self, halt: &OrderEntry, unix: Duration) -> bool {
         halt.order.is_stop && halt.order.until > unix && !self.is_withdrawn(halt)
     }
 
-    /// Returns how much an order is needed. At a limit, those with the least need go.
+    /// Returns a key by which orders are evicted, the lowest first. Orders in force here rank
+    /// highest, then those that may matter at another gateway, then newer ones.
     pub(super) fn need(&self, held: &Held, unix: Duration) -> (bool, bool, Duration) {
         let lifts_other = named(&held.entry).any(|id| id.region != held.entry.region);
         let could_hold = self.could_hold(&held.entry, unix);
@@ -262,13 +280,17 @@ impl Matter {
         self.entries().any(|later| withdraws(later, entry))
     }
 
-    /// Returns true if an order can have no effect any more. A halt and the order that has ended it
-    /// expire together, or the halt would hold again.
+    /// Returns true if an order can no longer have any effect.
+    ///
+    /// A lift does not expire before a halt that it ends, because the halt would then apply again.
+    /// Either the lift stays for as long as the halt lasts, or both expire together.
     fn is_expired(&self, entry: &OrderEntry, unix: Duration) -> bool {
         let is_over = |entry: &OrderEntry| entry.order.until.max(kept(entry)) <= unix;
+        // A withdrawn order expires together with the order that has withdrawn it.
         let is_void = |entry: &OrderEntry| {
             kept(entry) <= unix && self.entries().any(|it| is_over(it) && withdraws(it, entry))
         };
+        // A halt that only this order keeps from applying.
         let is_held_back = |halt: &OrderEntry| {
             halt.order.is_stop && halt.order.until > unix && names(entry, halt) && !is_void(halt)
         };
@@ -276,23 +298,27 @@ impl Matter {
     }
 }
 
-/// Returns the time until which gateways remember which orders this one has ended.
+/// Returns the time until which gateways must keep an order, in order to remember what it has
+/// ended.
 pub(super) fn kept(entry: &OrderEntry) -> Duration {
     let Order { is_stop, made, until, ends, .. } = &entry.order;
     match (ends, is_stop) {
         (Some(ends), true) => ends.kept,
         (Some(ends), false) => ends.kept.max(*until),
-        // A halt of release 0.2.0 does not show whether it has replaced a longer one.
+        // A halt of release 0.2.0 does not show whether it has replaced a longer one, so assume
+        // that it has replaced the longest possible.
         (None, true) => made.saturating_add(ORDER_LASTS_MAX),
         (None, false) => *until,
     }
 }
 
+/// Returns the ids of the orders that this order ends.
 pub(super) fn named(entry: &OrderEntry) -> impl Iterator<Item = &OrderId> {
     entry.order.ends.iter().flat_map(|ends| &ends.orders)
 }
 
-/// Returns true if `later` ends `earlier` wherever it may do so.
+/// Returns true if `later` ends `earlier` at the gateways that accept it as doing so. The caller
+/// checks whether this gateway is one of them.
 fn names(later: &OrderEntry, earlier: &OrderEntry) -> bool {
     let lists = |entry: &OrderEntry, other: &OrderEntry| {
         entry.order.ends.as_ref().is_some_and(|ends| ends.orders.contains(&other.id()))
@@ -300,13 +326,16 @@ fn names(later: &OrderEntry, earlier: &OrderEntry) -> bool {
     if later.order.ends.is_some() {
         return lists(later, earlier);
     }
+    // An order of release 0.2.0 names no others, and ends those with an earlier date. But if the
+    // other order names it, that order came later, whatever the dates are.
     let is_lift = !later.order.is_stop && later.order.stop.is_halt();
     later.order.made > earlier.order.made
         && (is_lift || later.region == earlier.region)
         && !lists(earlier, later)
 }
 
-/// Returns true if `entry` is of the same region as `other`, and counts wherever that does.
+/// Returns true if both orders are from the same region, and `entry` is followed wherever `other`
+/// is. An order with an additional supplier is followed at fewer gateways.
 fn speaks_for(entry: &OrderEntry, other: &OrderEntry) -> bool {
     entry.region == other.region && entry.suppliers.iter().all(|it| other.suppliers.contains(it))
 }
@@ -316,12 +345,15 @@ fn withdraws(later: &OrderEntry, earlier: &OrderEntry) -> bool {
     speaks_for(later, earlier) && names(later, earlier)
 }
 
-/// Returns true if `old` changes nothing at any gateway that has `new`.
+/// Returns true if `new` has all the effects of `old`, so that a gateway with `new` can forget
+/// `old`.
 fn covers(new: &OrderEntry, old: &OrderEntry) -> bool {
     if !speaks_for(new, old) {
         return false;
     }
     if new.order == old.order {
+        // Of two copies of one order, keep the one with the better proof of its origin. The signed
+        // bytes break ties, so that all gateways keep the same copy.
         let proof = |entry: &OrderEntry| {
             (
                 Reverse(entry.suppliers.len()),
@@ -335,7 +367,8 @@ fn covers(new: &OrderEntry, old: &OrderEntry) -> bool {
     let (new_order, old_order) = (&new.order, &old.order);
     match (&new_order.ends, &old_order.ends) {
         (Some(ends), Some(_)) => {
-            // At the limit, an order leaves out the oldest orders of its own region.
+            // An order with a full list of names leaves out the oldest orders of its own region,
+            // and still supersedes them.
             let is_full = ends.orders.len() >= ORDERS_NAMED_MAX;
             let is_named =
                 |id: &OrderId| ends.orders.contains(id) || (is_full && id.region == new.region);

@@ -107,7 +107,7 @@ impl OrderStore {
     }
 }
 
-/// Returns the orders about a matter that have neither expired nor been ended by their own region.
+/// Returns the orders with a target that have neither expired nor been ended by their own region.
 fn current(matter: &Matter) -> impl Iterator<Item = &Held> {
     matter.iter().filter(|held| held.state != State::Expired && !matter.is_withdrawn(&held.entry))
 }

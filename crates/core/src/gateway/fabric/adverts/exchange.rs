@@ -1,8 +1,13 @@
-//! The exchange of adverts with one peer: digests, renewals and checksums.
+//! The exchange of adverts with one peer: checksums, digests and renewals.
 //!
-//! An unchanged advert grows old, and a gateway refuses old adverts because they may be replays. So
-//! a peer that lacks one gets a renewed copy: its creator signs the same version with a new date.
-//! Only the gateways on the shortest way to the creator take part, unless that way fails.
+//! Peers regularly send each other a *checksum* of their adverts. If the checksums differ, or the
+//! link is new, a gateway sends a *digest*, which lists the stamp of each advert that it has. The
+//! peer answers with the adverts that are missing or newer.
+//!
+//! An unchanged advert grows old, and gateways refuse old adverts because they may be replays. So a
+//! peer that lacks one gets a *renewal*: the creator signs the same version again, with a new date.
+//! The request for it follows the shortest path to the creator. If that fails, it goes to all
+//! peers.
 //!
 //! ```text
 //!  peer                  this gateway                next hop                  creator
@@ -28,15 +33,17 @@ use crate::{
 /// Limit on the age of an advert that is sent without a renewal. It is well below the age at which
 /// a peer refuses it, because clocks differ.
 const RECENT: Duration = Duration::from_secs(60);
-/// Time for which the answer to a digest waits for renewals. Later ones still follow.
+/// Time for which the answer to a digest waits for renewals. Renewals that arrive later are still
+/// sent.
 const ANSWER_WAIT: Duration = Duration::from_secs(5);
-/// Time after which all peers are asked for a renewal, because a gateway on the shortest way may
-/// lack the advert, or withhold it.
+/// Time after which a renewal is requested from all peers, because a gateway on the shortest path
+/// may lack the advert, or withhold it.
 const ASK_ALL_AFTER: Duration = Duration::from_secs(20);
 /// Time for which a request for a renewal is remembered, and so not repeated.
 const REQUEST_MEMORY: Duration = Duration::from_secs(240);
-/// Limit on the differing checksums between two digests. A difference lasts while one end refuses
-/// an advert, and each digest lists all gateways.
+/// The longest pause between two digests, counted in checksums with the same difference. A
+/// difference lasts for as long as one end refuses an advert, and digests are large, so the pause
+/// doubles up to this limit.
 const DIFFERENCES_MAX: u32 = 16;
 /// Limit on the bytes of adverts in one message, except for a single larger advert. Each link keeps
 /// a buffer of the size of its largest message.
@@ -48,13 +55,16 @@ pub(super) struct Exchange {
     pub(super) link: LinkId,
     /// The adverts that the peer needs, and of which this gateway has no recent copy.
     owed: BTreeSet<AdvertKey>,
-    /// Those of them for which a renewal is expected.
+    /// The adverts in `owed` for which a renewal has been requested.
     awaited: BTreeSet<AdvertKey>,
-    /// When the answer to the peer's digest ends at the latest; `None` if it has ended.
+    /// The deadline for completing the answer to the peer's digest; `None` if no answer is in
+    /// progress.
     answer_by: Option<Duration>,
-    /// When the next checksum is due. It waits for a ping, so that it needs no timer.
+    /// The time when the next checksum is due. It is sent with the next ping after that, so that it
+    /// needs no timer of its own.
     next_checksum: Duration,
-    /// The time before which the peer's checksums are ignored, because each takes work.
+    /// The time before which the peer's checksums are ignored, because each comparison takes a pass
+    /// over the adverts.
     not_before: Duration,
     /// The difference between our checksum and the peer's last one.
     difference: u64,
@@ -67,11 +77,12 @@ pub(super) struct Exchange {
 pub(super) struct Request {
     source: Source,
     at: Duration,
-    /// True if the other peers have been asked too.
+    /// True if the request has gone to all peers, and not only to the next hop.
     is_to_all: bool,
 }
 
-/// The place from which a renewed advert comes.
+/// The source of a renewal: this gateway if it created the advert, or else the link towards the
+/// creator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Source {
     Ourselves,
@@ -83,7 +94,8 @@ impl Exchange {
         self.owed.contains(key)
     }
 
-    /// Ends the answer to the digest if it need not wait any longer. Returns true if it ends now.
+    /// Completes the answer to the peer's digest, if no renewal is awaited or the deadline has
+    /// passed. Returns true if this call has completed it.
     fn end_answer(&mut self, now: Duration) -> bool {
         self.answer_by.take_if(|by| self.awaited.is_empty() || *by <= now).is_some()
     }
@@ -98,8 +110,8 @@ impl Exchange {
             .then(|| send(self.link, Control::Adverts { adverts, answered }))
     }
 
-    /// Notes the difference between two checksums. Returns true if a digest is due: with growing
-    /// pauses while the same difference lasts.
+    /// Records the difference between two checksums, which is 0 if they are equal. Returns true if
+    /// a digest is due. While the same difference lasts, digests are sent with growing pauses.
     fn needs_digest(&mut self, difference: u64) -> bool {
         let is_same = std::mem::replace(&mut self.difference, difference) == difference;
         let before = if is_same { self.differences } else { 0 };
@@ -125,8 +137,9 @@ impl Adverts {
         self.exchanges.get(peer)?.answer_by
     }
 
-    /// Asks a peer for the adverts that this gateway lacks. Those that only a wrong clock has let in
-    /// count as lacking, because their successors have lower stamps.
+    /// Returns our digest for a peer, which answers with the adverts that we lack. It leaves out
+    /// adverts whose stamps are far in the future. A wrong clock made those, and their successors
+    /// have lower stamps, so the peer would not send them otherwise.
     pub(crate) fn digest(&self, peer: &Peer, now: Now) -> Option<Action> {
         let link = peer.link_id()?;
         let sound = self.shared_with(peer).filter(|it| !is_too_far_ahead(it.stamp, now));
@@ -158,6 +171,8 @@ impl Adverts {
         self.send_owed(peer, peers, now)
     }
 
+    /// Handles a peer's request for renewals. Sends the adverts that are recent enough, and
+    /// requests the others from their creators.
     pub(crate) fn on_renew(
         &mut self,
         peer: &Peer,
@@ -170,7 +185,8 @@ impl Adverts {
         let (link, source) = (exchange.link, Source::Link(exchange.link));
         exchange.owed.extend(keys.iter().cloned());
         let mut actions = self.send_owed(peer, peers, now);
-        // If our shortest way leads through the peer that asks, that way has failed.
+        // Our shortest path to the creator may lead through the peer that is asking us. That path
+        // has then failed, so the request goes to our other peers.
         keys.retain(|key| {
             self.exchanges.get(gateway).is_some_and(|exchange| exchange.owes(key))
                 && self.get(key).and_then(|advert| self.source_of(&advert.draft)) == Some(source)
@@ -180,8 +196,8 @@ impl Adverts {
         actions
     }
 
-    /// Sends or renews the adverts that peers wait for, because the ways to their creators may have
-    /// changed.
+    /// Sends or renews the adverts that peers are waiting for. Call it when the paths to their
+    /// creators may have changed.
     pub(crate) fn send_all_owed(&mut self, peers: &Peers, now: Now) -> Vec<Action> {
         self.renewals.retain(|_, request| request.at + REQUEST_MEMORY > now.mono);
         let waiting = self.exchanges.iter().filter(|(_, exchange)| !exchange.owed.is_empty());
@@ -243,8 +259,9 @@ impl Adverts {
         settled.collect()
     }
 
-    /// Handles an advert that is not newer than the known one. It may be the answer to a renewal,
-    /// because the clock of its creator may be behind ours.
+    /// Handles an advert that is not newer than the known one. It may still be the answer to our
+    /// request for a renewal: if its creator's clock is behind ours, a copy that looks old here is
+    /// recent for the sender.
     pub(super) fn on_repeated(
         &mut self,
         advert: &Advert,
@@ -267,8 +284,9 @@ impl Adverts {
         )
     }
 
-    /// Returns the checksum for a peer, or `None` while its topology is unknown. A gateway whose clock
-    /// is wrong refuses all adverts, and comparing them would repair nothing.
+    /// Returns the checksum of the adverts that we share with a peer, or `None` while the peer's
+    /// topology is unknown. That happens if a wrong clock makes us refuse all adverts, and
+    /// comparing them would then repair nothing.
     fn checksum(&self, peer: &Peer) -> Option<u64> {
         self.database.topology(&peer.hello().gateway)?;
         let held = self.shared_with(peer).filter(|draft| self.holds(draft));
@@ -289,6 +307,8 @@ impl Adverts {
         all.map(|advert| &advert.draft).filter(move |draft| sharing.shares(peer, draft))
     }
 
+    /// Returns true if an advert is held, because links lead to its creator. Only such adverts
+    /// count in checksums, and can be renewed.
     fn holds(&self, draft: &AdvertDraft) -> bool {
         self.database.is_held(draft) && !self.hints.is_orphan(draft)
     }
@@ -307,7 +327,8 @@ impl Adverts {
                 ready.push(advert.clone());
                 return false;
             }
-            // If the peer itself is on the way to the creator, it gets the advert from there.
+            // If the peer is our next hop to the creator, it is closer to the creator than we are,
+            // and gets the advert from there.
             if self.presences.next_hop(&key.gateway) != Some(&gateway) {
                 wanted.extend(self.source_of(&advert.draft).map(|source| (key.clone(), source)));
             }
@@ -340,7 +361,8 @@ impl Adverts {
         if !self.holds(draft) {
             None
         } else if draft.gateway == self.me {
-            // After a jump of the clock, a copy with the withdrawn stamp would replace the new advert.
+            // After our clock has jumped, we may have given up this stamp. A renewal with it could
+            // replace our newer advert, whose stamp is lower.
             self.stamps.is_current(draft.stamp).then_some(Source::Ourselves)
         } else {
             let exchange = self.exchanges.get(self.presences.next_hop(&draft.gateway)?)?;
@@ -396,8 +418,8 @@ fn next_request(
     is_new.then_some(Request { source, at: now, is_to_all })
 }
 
-/// Returns the share of an advert in a checksum, as `link.proto` defines it. The kind is left out,
-/// because a gateway never uses a stamp twice.
+/// Returns an advert's contribution to a checksum, as `link.proto` defines it. The kind is left
+/// out, because a gateway never uses a stamp twice.
 fn hash(draft: &AdvertDraft) -> u64 {
     let Stamp { incarnation, version } = draft.stamp;
     let (region, gateway) = (draft.region.as_str().as_bytes(), draft.gateway.as_str().as_bytes());
@@ -407,7 +429,7 @@ fn hash(draft: &AdvertDraft) -> u64 {
 /// Sends adverts in messages with a limited number of adverts and bytes, so that a ping never waits
 /// long behind one. Returns at least one message; only the last may end the answer to a digest.
 fn send_adverts(link: LinkId, mut adverts: Vec<Advert>, answered: bool) -> Vec<Action> {
-    // Routes must not wait for filters.
+    // Hints go last, because they can be large, and routes need only the other adverts.
     adverts.sort_by_key(|advert| advert.draft.content.kind().is_hint());
     let (mut actions, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
     for advert in adverts {

@@ -1,8 +1,15 @@
-//! The gateways that are present: a chain of working links leads to them, and both ends advertise
-//! each of these links.
+//! Finds the gateways that are *present*: a chain of working links leads to them, and both ends
+//! advertise each of these links.
 //!
-//! Their adverts are held without refreshes, and they are the members that this gateway may dial.
-//! Routes cannot decide this, because adverts also cross links and regions that carry no frames.
+//! The adverts of a present gateway are held without refreshes, and this gateway may dial it. Both
+//! ends must advertise a link, because the last advert of a dead gateway still lists all its links.
+//!
+//! Routes cannot decide presence. If `us` refuses transit, `eu` may have no route to `ap`, although
+//! the adverts of `ap` still arrive through `us`.
+//!
+//! A held advert never expires, so a wrong one would stay for ever. If there is a sign that an
+//! advert is outdated or invalid, it is therefore *doubted*. The adverts of its gateway are then no
+//! longer held, and expire unless a valid one replaces it.
 
 use std::{
     borrow::Cow,
@@ -26,24 +33,27 @@ const SPACING: Duration = Duration::from_secs(1);
 /// The result of the last search. Limit: one entry for each advert that is kept.
 #[derive(Debug, Default)]
 pub(super) struct Presences {
-    /// The peer on the way to each gateway that is present.
+    /// For each present gateway, the peer on a shortest path to it.
     next_hops: BTreeMap<GatewayId, GatewayId>,
-    /// Adverts that are outdated or no longer verify. The adverts of their gateways are not held.
+    /// The adverts that may be outdated, or whose signatures are no longer valid. No advert of
+    /// their gateways is held.
     doubted: BTreeMap<AdvertKey, Doubt>,
     /// The database's number of changes at the last search; `None` if a search is needed anyway.
     changes: Option<u64>,
     not_before: Duration,
-    /// When the next gateway ceases to be a member.
+    /// The next time at which a gateway that is no longer present stops being a member that may be
+    /// dialled.
     grace_ends: Option<Duration>,
 }
 
 /// The reason why an advert is doubted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Doubt {
-    /// It no longer verifies. Only a valid advert ends this doubt.
+    /// The advert's signature is no longer valid. Only a valid advert ends this doubt.
     Invalid,
-    /// A peer has another one, which this gateway cannot take. That may be the older of the two, so
-    /// this doubt also ends when the peer on the way to the creator lists ours.
+    /// A peer has another version, which this gateway cannot accept. That may be the older of the
+    /// two, so this doubt also ends when our next hop to the creator lists our version in its
+    /// digest.
     Superseded,
 }
 
@@ -101,9 +111,13 @@ impl Adverts {
         }
     }
 
-    /// Doubts the gateways for which the peer on the way to them lists a lower incarnation. Such a
-    /// gateway has restarted with an earlier clock, and no neighbour remembers its former adverts, so
-    /// it cannot learn which stamps it has to exceed. Ends the doubts about adverts that it confirms.
+    /// Updates the doubts from a peer's digest, for the gateways to which this peer is our next
+    /// hop.
+    ///
+    /// If the digest has a lower incarnation than ours, that gateway has restarted with an earlier
+    /// clock. None of its peers remembers its former adverts, so it cannot learn which stamps it
+    /// has to exceed, and our advert must expire instead. If the digest has the same stamp as ours,
+    /// it confirms our advert.
     pub(super) fn review_doubts(&mut self, peer: &GatewayId, digest: &[(AdvertKey, Stamp)]) {
         for (key, theirs) in digest {
             let ours =
@@ -119,9 +133,9 @@ impl Adverts {
         }
     }
 
-    /// Forgets the adverts that [`Self::review_doubts`] would doubt, if they are dated in the future. A
-    /// wrong clock has made them, and until they expired, they would keep their successors out. Returns
-    /// true if there were any: routes may change, and a digest must follow.
+    /// Forgets the adverts that [`Self::review_doubts`] would doubt, if they are dated in the
+    /// future. A wrong clock has made them, and they would keep their successors out until they
+    /// expired. Returns true if there were any: routes may then change, and a digest must follow.
     pub(crate) fn forget_postdated(
         &mut self,
         peer: &GatewayId,
@@ -130,7 +144,8 @@ impl Adverts {
     ) -> bool {
         let mut has_forgotten = false;
         for (key, theirs) in digest.iter().filter(|(key, _)| key.kind == AdvertKind::Topology) {
-            // The peer itself needs its former advert, to exceed that stamp.
+            // The peer's own former advert is kept, because the peer needs it to learn which stamp
+            // to exceed.
             let is_behind_peer =
                 key.gateway != *peer && self.presences.next_hop(&key.gateway) == Some(peer);
             let is_postdated = |ours: &AdvertDraft| {
@@ -145,6 +160,7 @@ impl Adverts {
         has_forgotten
     }
 
+    /// Doubts the adverts of these gateways, because their signatures can no longer be verified.
     pub(crate) fn on_unverified(&mut self, gateways: Vec<GatewayId>) {
         for gateway in gateways {
             self.presences.doubt(AdvertKey { gateway, kind: AdvertKind::Topology }, Doubt::Invalid);
@@ -195,8 +211,9 @@ impl Adverts {
         };
     }
 
-    /// Returns the gateways that working links lead to, each with the peer on a shortest way to it.
-    /// The ways begin only at the peers, and continue only at the gateways, that the filters accept.
+    /// Returns the gateways that working links lead to, each with the peer on a shortest path to
+    /// it. Paths begin only at peers that `is_first` accepts, and continue only through gateways
+    /// that `is_next` accepts.
     pub(crate) fn search(
         &self,
         peers: &Peers,
@@ -225,8 +242,8 @@ impl Adverts {
         found.into_iter().map(|(gateway, next_hop)| (gateway.clone(), next_hop.clone())).collect()
     }
 
-    /// Returns the links of a gateway that its topology may leave out. `our_cost` is that of our own
-    /// link with it.
+    /// Returns a hub's links with its spokes, which its topology leaves out. `our_cost` is the cost
+    /// of our own link with the hub.
     pub(crate) fn unlisted_links(
         &self,
         hub: &GatewayId,
@@ -240,8 +257,9 @@ impl Adverts {
             Some(links) => Cow::Borrowed(links),
             None if *region == self.region => Cow::default(),
             None => {
-                // A spoke takes the links of its region from its own end. A sibling counts only while
-                // its link with us works, because the advert of a dead one still has its links.
+                // A spoke does not get the hub's advert of these links, so it infers those of its
+                // own region from its own end. A sibling counts only while its link with us works,
+                // because the advert of a dead sibling still lists its links.
                 let siblings =
                     peers.iter().filter(|(_, it)| self.sharing.is_sibling(it) && it.works());
                 let theirs = siblings.filter_map(|(sibling, _)| {
@@ -255,7 +273,8 @@ impl Adverts {
 
     /// Returns the peers with which a gateway advertises a working link.
     fn working_links(&self, gateway: &GatewayId) -> impl Iterator<Item = &GatewayId> {
-        // The hub's links that a spoke knows lead only to gateways that it has links with itself.
+        // A spoke does not need to infer its hub's links here, because they lead only to gateways
+        // with which it has links itself.
         let database = &self.database;
         let spokes = database.spoke_links(gateway);
         database.topology(gateway).into_iter().flat_map(move |(_, topology)| {
@@ -291,7 +310,8 @@ impl Adverts {
         held.collect()
     }
 
-    /// Returns until when a gateway that is not present stays a member, or `None` if that is over.
+    /// Returns the time until which a gateway that is no longer present may still be dialled, or
+    /// `None` if that has passed.
     fn grace_end(&self, gateway: &GatewayId, now: Duration) -> Option<Duration> {
         let end = self.database.refreshed(gateway, AdvertKind::Topology)? + MEMBER_GRACE;
         (end > now).then_some(end)

@@ -12,9 +12,9 @@
 //! the client would end with too few nodes and no warning.
 //!
 //! Therefore the gateway watches its peers in three places: the destination region, its own region,
-//! and the regions in which the route to the destination begins. It sends each of them an extra
-//! ping along with a discovery. If one is *overdue*, or its session has broken since the request
-//! was sent, the client doubts the region.
+//! and the regions in which the route to the destination begins. Along with a discovery, it pings
+//! each of them, except for a sole next hop, which the receipt shows to be alive. If one is
+//! *overdue*, or its session has broken since the request was sent, the client doubts the region.
 //!
 //! This is evidence, not proof: the gateway sees only the health of its own peers.
 
