@@ -95,7 +95,7 @@ impl OrderStore {
         if order.entry.order.is_stop {
             return if order.is_active { OrderEffect::InForce } else { OrderEffect::Ended };
         }
-        // At the other end of a link, the same matter has our region's name.
+        // At the other end of a link, the same target has our region's name.
         let is_theirs = stop.link() == Some(&self.ours);
         let here = if is_theirs { Stop::Link { with: id.region.clone() } } else { stop.clone() };
         self.force.origin(&here).cloned().map_or(OrderEffect::InForce, OrderEffect::StillStopped)

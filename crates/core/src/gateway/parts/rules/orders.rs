@@ -33,7 +33,7 @@ pub(crate) struct OrderState {
     clock: SteadyClock,
     /// When the clock is trusted, unless it jumps before.
     trusted_at: Duration,
-    /// The orders of the store that the audit log has: matter, region and time.
+    /// The orders of the store that the audit log has: target, region and time.
     audited: BTreeSet<(Stop, RegionId, Duration)>,
 }
 
