@@ -49,16 +49,16 @@ const PAUSE: Duration = Duration::from_secs(5);
 /// Limit: one entry for each frame that the session retains.
 #[derive(Debug, Default)]
 pub(crate) struct SendWindow {
-    flights: VecDeque<Flight>,
+    frames: VecDeque<SentFrame>,
     /// The bytes of all `flights`.
     in_flight: u64,
     /// The total weight of the express frames in flight that were sent beyond the window.
-    beyond: u64,
+    beyond_window: u64,
     /// The number of the first frame whose compression has not been reported.
     unreported: u64,
-    delivered: Delivered,
-    rate: Rate,
-    trip: Option<RoundTrip>,
+    delivered: DeliveredTotal,
+    rate: RateEstimate,
+    trip: Option<RoundTripEstimate>,
     /// True if the link held more than [`QUIET_BYTES`] since the last round trip was measured.
     was_busy: bool,
     /// The time from which the link no longer counts as slow, and [`START_BYTES`] applies again.
@@ -69,19 +69,19 @@ pub(crate) struct SendWindow {
 
 /// A frame that is sent, and not yet acknowledged.
 #[derive(Debug)]
-struct Flight {
+struct SentFrame {
     number: u64,
     bytes: u64,
     /// Its weight if it was sent beyond the window, otherwise 0.
-    beyond: u64,
+    beyond_window: u64,
     /// The acknowledged total at the time when the frame was sent. The difference at its
     /// acknowledgement gives a sample of the rate.
-    before: Delivered,
+    before: DeliveredTotal,
 }
 
 /// The total of acknowledged bytes.
 #[derive(Clone, Copy, Debug, Default)]
-struct Delivered {
+struct DeliveredTotal {
     bytes: u64,
     /// The time of the last acknowledgement, or of the first frame after an empty link.
     at: Duration,
@@ -90,7 +90,7 @@ struct Delivered {
 /// The highest measured rates, in bytes per second: in the current period, in the previous one, and
 /// ever. A period advances only while the link is saturated.
 #[derive(Debug, Default)]
-struct Rate {
+struct RateEstimate {
     current: u64,
     previous: u64,
     ever: u64,
@@ -99,7 +99,7 @@ struct Rate {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct RoundTrip {
+struct RoundTripEstimate {
     latest: Duration,
     /// The round trip that the network would have without our frames.
     unloaded: Duration,
@@ -110,7 +110,7 @@ impl SendWindow {
     /// that is larger than the window could otherwise never be sent.
     pub(crate) fn admits(&self, service: Service, now: Duration) -> bool {
         self.in_flight < self.bytes_max(now)
-            || (service == Service::Express && self.beyond < EXPRESS_BYTES_MAX)
+            || (service == Service::Express && self.beyond_window < EXPRESS_BYTES_MAX)
     }
 
     /// Returns true if less is in flight than even the smallest window allows.
@@ -119,41 +119,46 @@ impl SendWindow {
     }
 
     pub(crate) fn on_sent(&mut self, number: u64, weight: u64, now: Duration) {
-        if self.flights.is_empty() {
+        if self.frames.is_empty() {
             // The idle time before this frame must not count in its sample of the rate.
             self.delivered.at = now;
         }
-        let beyond = if self.in_flight < self.bytes_max(now) { 0 } else { weight };
-        self.flights.push_back(Flight { number, bytes: weight, beyond, before: self.delivered });
+        let beyond_window = if self.in_flight < self.bytes_max(now) { 0 } else { weight };
+        self.frames.push_back(SentFrame {
+            number,
+            bytes: weight,
+            beyond_window,
+            before: self.delivered,
+        });
         self.in_flight += weight;
-        self.beyond += beyond;
+        self.beyond_window += beyond_window;
         self.was_busy |= self.in_flight > QUIET_BYTES;
     }
 
     /// Notes that the frames before number `next`, since the last call, shrank from `plain` bytes
     /// to `wire` bytes.
     pub(crate) fn on_compressed(&mut self, next: u64, plain: u64, wire: u64) {
-        let first = self.flights.partition_point(|flight| flight.number < self.unreported);
+        let first = self.frames.partition_point(|frame| frame.number < self.unreported);
         self.unreported = self.unreported.max(next);
         if wire >= plain {
             return;
         }
-        for flight in self.flights.range_mut(first..).take_while(|flight| flight.number < next) {
-            let bytes = scale(flight.bytes, wire.into(), plain.into());
-            self.in_flight -= flight.bytes - bytes;
-            flight.bytes = bytes;
+        for frame in self.frames.range_mut(first..).take_while(|frame| frame.number < next) {
+            let bytes = scale(frame.bytes, wire.into(), plain.into());
+            self.in_flight -= frame.bytes - bytes;
+            frame.bytes = bytes;
         }
     }
 
     /// Notes that the peer has received all frames before number `next`.
     pub(crate) fn on_acknowledged(&mut self, next: u64, now: Duration) {
-        let count = self.flights.partition_point(|flight| flight.number < next);
+        let count = self.frames.partition_point(|frame| frame.number < next);
         let mut latest = None;
-        for flight in self.flights.drain(..count) {
-            self.in_flight -= flight.bytes;
-            self.beyond -= flight.beyond;
-            self.delivered.bytes += flight.bytes;
-            latest = Some(flight.before);
+        for frame in self.frames.drain(..count) {
+            self.in_flight -= frame.bytes;
+            self.beyond_window -= frame.beyond_window;
+            self.delivered.bytes += frame.bytes;
+            latest = Some(frame.before);
         }
         let Some(before) = latest else { return };
         let since_last = now.saturating_sub(std::mem::replace(&mut self.delivered.at, now));
@@ -163,11 +168,11 @@ impl SendWindow {
         let took = now.saturating_sub(before.at).max(Duration::from_millis(1));
         let rate = scale(bytes, Duration::from_secs(1).as_nanos(), took.as_nanos());
         self.rate.raise(rate);
-        if let Some(RoundTrip { unloaded, .. }) = self.trip
+        if let Some(RoundTripEstimate { unloaded, .. }) = self.trip
             && bytes > QUIET_BYTES
             && took > unloaded * 5 / 4 + SLACK / 2
         {
-            self.on_line_full(rate, since_last, unloaded, now);
+            self.on_saturated(rate, since_last, unloaded, now);
         }
         self.update();
     }
@@ -175,7 +180,7 @@ impl SendWindow {
     /// Adds the round trip of a ping.
     pub(crate) fn on_round_trip(&mut self, sample: Duration) {
         let was_busy = std::mem::replace(&mut self.was_busy, self.in_flight > QUIET_BYTES);
-        let first = RoundTrip { latest: sample, unloaded: sample };
+        let first = RoundTripEstimate { latest: sample, unloaded: sample };
         let known = self.trip.unwrap_or(first);
         // Use the shorter of the last two samples, because a single long round trip suggests a lost
         // packet, and not a longer path.
@@ -190,7 +195,7 @@ impl SendWindow {
             let ours = Duration::from_millis(scale(held, 1000, self.rate.ever.max(1).into()));
             unloaded = unloaded.max(trip.saturating_sub(ours));
         }
-        self.trip = Some(RoundTrip { latest: sample, unloaded });
+        self.trip = Some(RoundTripEstimate { latest: sample, unloaded });
         self.update();
     }
 
@@ -202,9 +207,9 @@ impl SendWindow {
     /// Forgets the frames of an epoch that has ended, but keeps the estimates of rate and round
     /// trip.
     pub(crate) fn clear(&mut self) {
-        self.flights.clear();
+        self.frames.clear();
         self.in_flight = 0;
-        self.beyond = 0;
+        self.beyond_window = 0;
         self.unreported = 0;
     }
 
@@ -214,11 +219,11 @@ impl SendWindow {
 
     /// Handles a sample from frames that had to wait in the network. Only such a sample shows the
     /// true rate, and so may lower the estimate.
-    fn on_line_full(&mut self, rate: u64, lasted: Duration, trip: Duration, now: Duration) {
+    fn on_saturated(&mut self, rate: u64, lasted: Duration, trip: Duration, now: Duration) {
         self.rate.period += lasted;
         let period_ended = self.rate.period >= PERIOD_MIN.max(trip * 3);
         if period_ended {
-            self.rate = Rate { current: rate, previous: self.rate.current, ..self.rate };
+            self.rate = RateEstimate { current: rate, previous: self.rate.current, ..self.rate };
             self.rate.period = Duration::ZERO;
         }
         if period_ended || now < self.slow_until {
@@ -228,7 +233,7 @@ impl SendWindow {
 
     fn update(&mut self) {
         let trip = self.round_trip();
-        let Rate { current, previous, .. } = self.rate;
+        let RateEstimate { current, previous, .. } = self.rate;
         // During its slow start, TCP doubles its rate with each round trip. While the rate is
         // rising, the window must be three round trips of the measured rate, or it would hold TCP
         // back.
@@ -239,7 +244,7 @@ impl SendWindow {
     }
 }
 
-impl Rate {
+impl RateEstimate {
     fn raise(&mut self, rate: u64) {
         self.current = self.current.max(rate);
         self.ever = self.ever.max(rate);

@@ -125,7 +125,7 @@ impl Outbox {
         if ack.epoch != self.epoch {
             return Ok(()); // for an earlier epoch
         }
-        self.progress(ack.next)?;
+        self.discard_acknowledged(ack.next)?;
         self.granted = self.granted.max(ack.granted);
         Ok(())
     }
@@ -141,7 +141,7 @@ impl Outbox {
             return Err(Breach("accepted an epoch that was not offered"));
         }
         let Some(next) = accept.next else { return Ok(None) };
-        self.progress(next)?;
+        self.discard_acknowledged(next)?;
         self.granted = self.granted.max(accept.granted);
         self.retransmissions += self.retained.len() as u64;
         Ok(Some(self.retained.iter().cloned().collect()))
@@ -156,7 +156,7 @@ impl Outbox {
     }
 
     /// Discards the retained frames whose numbers are below `next`, because the receiver has them.
-    fn progress(&mut self, next: u64) -> Result<(), Breach> {
+    fn discard_acknowledged(&mut self, next: u64) -> Result<(), Breach> {
         if next > self.next {
             return Err(Breach("acknowledged frames that were never sent"));
         }
@@ -188,7 +188,7 @@ pub(crate) struct Inbox {
 
 /// The result of checking a frame that arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Arrival {
+pub(crate) enum FrameCheck {
     /// The frame is the next one.
     Accepted,
     /// The frame belongs to an earlier epoch or was received before. It is ignored.
@@ -226,20 +226,20 @@ impl Inbox {
         number: u64,
         weight: u64,
         due: Duration,
-    ) -> Arrival {
+    ) -> FrameCheck {
         if epoch != self.epoch || number < self.next {
-            return Arrival::Stale;
+            return FrameCheck::Stale;
         }
         if number > self.next {
-            return Arrival::Breach(Breach("a frame is missing"));
+            return FrameCheck::Breach(Breach("a frame is missing"));
         }
         if self.received.saturating_add(weight) > self.last_ack.granted {
-            return Arrival::Breach(Breach("sent more than its credit allows"));
+            return FrameCheck::Breach(Breach("sent more than its credit allows"));
         }
         self.next += 1;
         self.received += weight;
         self.ack_due.get_or_insert(due);
-        Arrival::Accepted
+        FrameCheck::Accepted
     }
 
     pub(crate) fn set_window(&mut self, window: u64) {

@@ -20,7 +20,7 @@
 //!
 //! The invariant is that a difference does not last unnoticed. If this gateway refuses an entry,
 //! for example because it cannot verify it, it requests the entry again with growing pauses. After
-//! [`PATIENCE`], it reports the difference as a fault. Otherwise, two gateways could enforce
+//! [`FAULT_AFTER`], it reports the difference as a fault. Otherwise, two gateways could enforce
 //! different halts while both looked healthy.
 //!
 //! A small message from the peer can cause much work here, so answers are rate-limited. Each answer
@@ -37,18 +37,18 @@ use crate::model::{
 };
 
 /// The size of a peer's budget: the total cost of the answers that it can get in one burst.
-const SAVED_MAX: Duration = Duration::from_secs(16);
+const BUDGET: Duration = Duration::from_secs(16);
 /// The cost of handling a summary, which takes a pass over all entries.
 const SUMMARY_COST: Duration = Duration::from_secs(1);
 /// The base cost of sending the entries with one key. Each byte costs another microsecond.
 const ENTRIES_COST: Duration = Duration::from_millis(1);
 /// The time after which missing entries are reported as a fault.
-const PATIENCE: Duration = Duration::from_secs(60);
+const FAULT_AFTER: Duration = Duration::from_secs(60);
 /// The shortest and the longest pause before refused entries are requested again.
 const RETRY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
 /// Limit on the differences that are remembered for one peer. Further ones are neither reported nor
 /// tried again until the next summary.
-const LACKING_MAX: usize = 256;
+const MISSING_MAX: usize = 256;
 
 /// This gateway's entries, as far as one peer may get them.
 pub(crate) trait Replica {
@@ -77,7 +77,7 @@ type Message<R> = ComparisonMessage<<R as Replica>::Key, <R as Replica>::Entry>;
 /// The state of the comparison with one peer. Call [`Self::poll`] after each change, to get the
 /// messages to send.
 #[derive(Debug)]
-pub(crate) struct Comparison<K> {
+pub(crate) struct PeerComparison<K> {
     peer: PeerState,
     /// The last summary that this gateway has sent, if any. The inner value is `None` if our
     /// entries were not complete.
@@ -88,15 +88,15 @@ pub(crate) struct Comparison<K> {
     changed: BTreeSet<K>,
     /// The keys that the peer has requested, and whose entries are still to be sent. Limit: twice
     /// [`WANTED_MAX`].
-    owed: BTreeSet<K>,
+    requested_by_peer: BTreeSet<K>,
     /// The keys that the peer has offered, and that are not requested yet, with their checksums.
     /// Limit: [`OFFERED_MAX`].
     offered: BTreeMap<K, u64>,
-    /// The keys whose entries are on their way or were refused. Limit: [`LACKING_MAX`] refused ones,
-    /// and [`WANTED_MAX`] more.
-    lacking: BTreeMap<K, Lack>,
+    /// The keys whose entries are on their way or were refused. Limit: [`MISSING_MAX`] refused
+    /// ones, and [`WANTED_MAX`] more.
+    missing: BTreeMap<K, MissingEntries>,
     /// The time at which the peer's budget will be full again.
-    earned: Duration,
+    budget_full_at: Duration,
 }
 
 /// This gateway's knowledge of the peer's entries.
@@ -116,7 +116,7 @@ enum PeerState {
 
 /// The entries with one key that the peer has, and that this gateway has requested or refused.
 #[derive(Debug)]
-struct Lack {
+struct MissingEntries {
     /// The checksum in the peer's offer; `None` if the peer sent the entries without an offer.
     checksum: Option<u64>,
     since: Duration,
@@ -126,7 +126,7 @@ struct Lack {
     retry_at: Option<Duration>,
 }
 
-impl<K> Default for Comparison<K> {
+impl<K> Default for PeerComparison<K> {
     fn default() -> Self {
         Self {
             peer: PeerState::Silent,
@@ -134,15 +134,15 @@ impl<K> Default for Comparison<K> {
             is_summary_due: false,
             is_offer_due: false,
             changed: BTreeSet::new(),
-            owed: BTreeSet::new(),
+            requested_by_peer: BTreeSet::new(),
             offered: BTreeMap::new(),
-            lacking: BTreeMap::new(),
-            earned: Duration::ZERO,
+            missing: BTreeMap::new(),
+            budget_full_at: Duration::ZERO,
         }
     }
 }
 
-impl<K: Clone + Ord> Comparison<K> {
+impl<K: Clone + Ord> PeerComparison<K> {
     /// Returns true if the peer takes part in the comparison, which its first summary or full offer
     /// shows.
     pub(crate) fn is_open(&self) -> bool {
@@ -165,12 +165,12 @@ impl<K: Clone + Ord> Comparison<K> {
 
     /// Returns true if the peer has entries that this gateway has refused.
     pub(crate) fn has_refused(&self) -> bool {
-        self.lacking.values().any(|lack| lack.refusal.is_some())
+        self.missing.values().any(|entries| entries.refusal.is_some())
     }
 
     /// Starts or restarts the comparison. The peer offers all its entries if our summary differs
     /// from its own.
-    pub(crate) fn ask(&mut self) {
+    pub(crate) fn start(&mut self) {
         self.is_summary_due = true;
         // On a restart, the peer does not send its summary again, which is what normally triggers
         // our offer. It still expects an offer if the summaries differ.
@@ -210,14 +210,15 @@ impl<K: Clone + Ord> Comparison<K> {
                     // Stop retrying the keys that the peer no longer has. Open requests stay,
                     // because the peer answers every request.
                     let has: BTreeSet<&K> = keys.iter().map(|(key, _)| key).collect();
-                    self.lacking.retain(|key, lack| lack.retry_at.is_none() || has.contains(key));
+                    self.missing
+                        .retain(|key, entries| entries.retry_at.is_none() || has.contains(key));
                 }
                 let room = OFFERED_MAX.saturating_sub(self.offered.len());
                 self.offered.extend(keys.into_iter().take(room));
             }
             ComparisonMessage::Want(keys) => {
-                let room = (2 * WANTED_MAX).saturating_sub(self.owed.len());
-                self.owed.extend(keys.into_iter().take(room));
+                let room = (2 * WANTED_MAX).saturating_sub(self.requested_by_peer.len());
+                self.requested_by_peer.extend(keys.into_iter().take(room));
             }
             ComparisonMessage::Entries { key, entries } => return Some((key, entries)),
         }
@@ -227,19 +228,20 @@ impl<K: Clone + Ord> Comparison<K> {
     /// Records that the entries with a key have arrived. `refusal` is the reason if this gateway
     /// has refused one of them.
     pub(crate) fn on_merged(&mut self, key: K, refusal: Option<String>, now: Duration) {
-        let known = self.lacking.remove(&key);
-        if refusal.is_some() && self.lacking.len() < LACKING_MAX {
-            let (checksum, since) = known.map_or((None, now), |lack| (lack.checksum, lack.since));
+        let known = self.missing.remove(&key);
+        if refusal.is_some() && self.missing.len() < MISSING_MAX {
+            let (checksum, since) =
+                known.map_or((None, now), |entries| (entries.checksum, entries.since));
             // The pause is as long as the difference has lasted, so it doubles with each attempt.
             let retry_at = Some(now + now.saturating_sub(since).clamp(RETRY.0, RETRY.1));
-            self.lacking.insert(key, Lack { checksum, since, refusal, retry_at });
+            self.missing.insert(key, MissingEntries { checksum, since, refusal, retry_at });
         }
     }
 
     /// Returns the messages that are due.
     pub(crate) fn poll<R: Replica<Key = K>>(&mut self, ours: &R, now: Duration) -> Vec<Message<R>> {
         let mut messages = Vec::new();
-        if self.has_summary_work() && self.earned_at() <= now {
+        if self.has_summary_work() && self.next_answer_at() <= now {
             self.spend(SUMMARY_COST, now);
             self.summarise(ours, &mut messages);
         }
@@ -247,8 +249,8 @@ impl<K: Clone + Ord> Comparison<K> {
         if !keys.is_empty() {
             messages.push(ComparisonMessage::Offer { keys, is_whole: false });
         }
-        while self.earned_at() <= now
-            && let Some(key) = self.owed.pop_first()
+        while self.next_answer_at() <= now
+            && let Some(key) = self.requested_by_peer.pop_first()
         {
             let entries = ours.entries(&key);
             let bytes: usize = entries.iter().map(R::size).sum();
@@ -262,25 +264,28 @@ impl<K: Clone + Ord> Comparison<K> {
 
     /// Returns when [`Self::poll`] next has work, if nothing happens before.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        let waits = self.has_summary_work() || !self.owed.is_empty();
-        let retry = self.lacking.values().filter_map(|lack| lack.retry_at).min();
+        let waits = self.has_summary_work() || !self.requested_by_peer.is_empty();
+        let retry = self.missing.values().filter_map(|entries| entries.retry_at).min();
         let retry = retry.filter(|_| !self.is_fetching());
-        retry.into_iter().chain(waits.then(|| self.earned_at())).min()
+        retry.into_iter().chain(waits.then(|| self.next_answer_at())).min()
     }
 
-    /// Returns the keys whose entries have been missing for [`PATIENCE`] or longer, each with the
+    /// Returns the keys whose entries have been missing for [`FAULT_AFTER`] or longer, each with the
     /// reason.
     pub(crate) fn differences<'a, R: Replica<Key = K>>(
         &'a self,
         ours: &'a R,
         now: Duration,
     ) -> impl Iterator<Item = (&'a K, &'a str)> {
-        let old = self.lacking.iter().filter(move |(_, lack)| lack.since + PATIENCE <= now);
+        let old =
+            self.missing.iter().filter(move |(_, entries)| entries.since + FAULT_AFTER <= now);
         // Another peer may have supplied them since the last attempt.
-        old.filter(|(key, lack)| lack.checksum.is_none() || lack.checksum != ours.checksum(key))
-            .map(|(key, lack)| {
-                (key, lack.refusal.as_deref().unwrap_or("the peer does not send it"))
-            })
+        old.filter(|(key, entries)| {
+            entries.checksum.is_none() || entries.checksum != ours.checksum(key)
+        })
+        .map(|(key, entries)| {
+            (key, entries.refusal.as_deref().unwrap_or("the peer does not send it"))
+        })
     }
 
     fn has_summary_work(&self) -> bool {
@@ -288,16 +293,16 @@ impl<K: Clone + Ord> Comparison<K> {
     }
 
     fn is_fetching(&self) -> bool {
-        self.lacking.values().any(|lack| lack.retry_at.is_none())
+        self.missing.values().any(|entries| entries.retry_at.is_none())
     }
 
     /// Returns the time from which the peer's budget allows another answer.
-    fn earned_at(&self) -> Duration {
-        self.earned.saturating_sub(SAVED_MAX)
+    fn next_answer_at(&self) -> Duration {
+        self.budget_full_at.saturating_sub(BUDGET)
     }
 
     fn spend(&mut self, cost: Duration, now: Duration) {
-        self.earned = self.earned.max(now) + cost;
+        self.budget_full_at = self.budget_full_at.max(now) + cost;
     }
 
     /// Compares the peer's summary with ours, and adds our summary and our full offer to `messages`
@@ -329,22 +334,24 @@ impl<K: Clone + Ord> Comparison<K> {
         if self.is_fetching() {
             return Vec::new();
         }
-        let due = self.lacking.iter_mut().filter(|(_, lack)| lack.retry_at <= Some(now));
+        let due = self.missing.iter_mut().filter(|(_, entries)| entries.retry_at <= Some(now));
         let mut wanted = Vec::new();
-        for (key, lack) in due.take(R::WINDOW) {
-            lack.retry_at = None;
+        for (key, entries) in due.take(R::WINDOW) {
+            entries.retry_at = None;
             wanted.push(key.clone());
         }
         while wanted.len() < R::WINDOW
             && let Some((key, checksum)) = self.offered.pop_first()
         {
-            let known = self.lacking.remove(&key);
+            let known = self.missing.remove(&key);
             if ours.has(&key, checksum) {
                 continue;
             }
-            let (since, refusal) = known.map_or((now, None), |lack| (lack.since, lack.refusal));
-            let lack = Lack { checksum: Some(checksum), since, refusal, retry_at: None };
-            self.lacking.insert(key.clone(), lack);
+            let (since, refusal) =
+                known.map_or((now, None), |entries| (entries.since, entries.refusal));
+            let entries =
+                MissingEntries { checksum: Some(checksum), since, refusal, retry_at: None };
+            self.missing.insert(key.clone(), entries);
             wanted.extend((!wanted.contains(&key)).then_some(key));
         }
         wanted

@@ -34,7 +34,7 @@ mod store;
 pub(crate) use self::{
     duplicates::{DuplicateFinder, DuplicateIdentity, Proof, Suspect},
     layout::{Advertised, Layout},
-    local::Local,
-    settling::{NodeCounts, Settling},
+    local::LocalHints,
+    settling::{IdentityCounts, SettlingSchedule},
     store::{CollectiveIndex, GatewayHints, HintStore},
 };

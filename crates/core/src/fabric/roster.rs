@@ -31,8 +31,8 @@ use std::{
     time::Duration,
 };
 
-pub(crate) use self::roles::Conduct;
 use self::roles::Roles;
+pub(crate) use self::roles::SpokeConduct;
 use crate::{
     Absence, AbsenceCause, AdvertDraft, Config, ExpectedRegion, GatewayId, Now, Offer, RegionId,
     Spokes, model::expiring_map::ExpiringMap,
@@ -53,7 +53,7 @@ const OUTAGE_SPAN: Duration = Duration::from_secs(60);
 pub(crate) const LINKED_AFTER: Duration = Duration::from_secs(10);
 
 /// The absences that other hubs advertise for their spokes.
-type Claims = BTreeMap<RegionId, Absence>;
+type ClaimedAbsences = BTreeMap<RegionId, Absence>;
 
 /// The regions that this gateway expects to reach.
 ///
@@ -61,7 +61,7 @@ type Claims = BTreeMap<RegionId, Absence>;
 /// another hub.
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
-    regions: BTreeMap<RegionId, Expected>,
+    regions: BTreeMap<RegionId, RosterEntry>,
     regions_max: usize,
     /// The regions that an operator has just forgotten, each with the date of its last advert.
     /// Peers still have those adverts, which must not bring the region back.
@@ -76,7 +76,7 @@ pub(crate) struct Roster {
 /// The roster's knowledge of one region. See [`ExpectedRegion`], its stored form, for the fields
 /// that both have.
 #[derive(Debug, Default)]
-pub(crate) struct Expected {
+pub(crate) struct RosterEntry {
     pub(crate) gateways: BTreeSet<GatewayId>,
     pub(crate) offer: Offer,
     /// True if the whole offer has been advertised since the region was last absent.
@@ -110,7 +110,7 @@ pub(crate) struct Expected {
 
 /// The evidence about a region to which no working route leads.
 #[derive(Debug)]
-pub(crate) struct Unreached {
+pub(crate) struct AbsenceEvidence {
     pub(crate) cause: AbsenceCause,
     pub(crate) is_linked: bool,
     pub(crate) has_adverts: bool,
@@ -130,11 +130,11 @@ impl Roster {
         self.regions_max = regions_max;
     }
 
-    pub(crate) fn get(&self, region: &RegionId) -> Option<&Expected> {
+    pub(crate) fn get(&self, region: &RegionId) -> Option<&RosterEntry> {
         self.regions.get(region)
     }
 
-    pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (&RegionId, &Expected)> {
+    pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (&RegionId, &RosterEntry)> {
         self.regions.iter()
     }
 
@@ -148,12 +148,12 @@ impl Roster {
 
     /// Stores the gateways and the offer that a region advertises. Returns true if none of its
     /// gateways was known before.
-    pub(crate) fn on_advertised(&mut self, region: &RegionId, new: Expected) -> bool {
+    pub(crate) fn on_advertised(&mut self, region: &RegionId, new: RosterEntry) -> bool {
         if new.gateways.is_empty() {
             return false;
         }
         self.forgotten.remove(region);
-        let Some(known) = self.enter(region) else { return false };
+        let Some(known) = self.get_or_insert(region) else { return false };
         known.offer = new.offer;
         known.is_offer_current = new.is_offer_current;
         known.is_only_named = false;
@@ -163,7 +163,7 @@ impl Roster {
 
     /// Records that a link from a region was refused, which shows that the region is running.
     pub(crate) fn on_refused(&mut self, region: &RegionId, now: Duration) {
-        let Some(expected) = self.enter(region) else { return };
+        let Some(expected) = self.get_or_insert(region) else { return };
         if std::mem::replace(&mut expected.refused_until, now + REFUSED_FOR) <= now {
             self.wake(now);
         }
@@ -197,12 +197,17 @@ impl Roster {
 
     /// Handles the advert of another hub that has a link with a region, and names that region as
     /// its spoke.
-    pub(crate) fn on_named_as_spoke(&mut self, region: &RegionId, hub: RegionId, conduct: Conduct) {
+    pub(crate) fn on_named_as_spoke(
+        &mut self,
+        region: &RegionId,
+        hub: RegionId,
+        conduct: SpokeConduct,
+    ) {
         let Some(expected) = self.regions.get_mut(region) else { return };
-        let is_site = self.roles.on_named(region, &hub, conduct);
+        let is_site = self.roles.on_named_as_spoke(region, &hub, conduct);
         // A site that has a link with this gateway, but does not report there that it is a spoke,
         // keeps its role. But its hub can no longer excuse its absence.
-        if is_site && matches!(conduct, Conduct::Unknown | Conduct::Agrees) {
+        if is_site && matches!(conduct, SpokeConduct::Unknown | SpokeConduct::Agrees) {
             expected.hubs.insert(hub);
         } else {
             expected.hubs.clear();
@@ -211,7 +216,7 @@ impl Roster {
 
     /// Handles the absent spokes that other hubs advertise, each with its hub. Returns the absences
     /// that this gateway accepts: those reported by a known hub of the site.
-    pub(crate) fn on_claims(&mut self, absent: Vec<(RegionId, ExpectedRegion)>) -> Claims {
+    pub(crate) fn on_claims(&mut self, absent: Vec<(RegionId, ExpectedRegion)>) -> ClaimedAbsences {
         let mut claims = BTreeMap::new();
         for (hub, ExpectedRegion { region, offer, absence, .. }) in absent {
             if !self.roles.is_data_centre(&region) {
@@ -220,13 +225,13 @@ impl Roster {
             let has_room = self.regions.len() < self.regions_max;
             if has_room
                 && !self.regions.contains_key(&region)
-                && self.roles.on_named(&region, &hub, Conduct::Unknown)
+                && self.roles.on_named_as_spoke(&region, &hub, SpokeConduct::Unknown)
             {
                 // The site has been off since before this gateway knew it.
                 let hubs = [hub.clone()].into();
                 self.regions.insert(
                     region.clone(),
-                    Expected { offer, hubs, absence, ..Expected::default() },
+                    RosterEntry { offer, hubs, absence, ..RosterEntry::default() },
                 );
             }
             // If hubs disagree, lost wins over away. Only one of them may have refused the site's
@@ -245,8 +250,8 @@ impl Roster {
     /// longer expected. `unreached` has all regions without a working route.
     pub(crate) fn review(
         &mut self,
-        unreached: &BTreeMap<RegionId, Unreached>,
-        claims: &Claims,
+        unreached: &BTreeMap<RegionId, AbsenceEvidence>,
+        claims: &ClaimedAbsences,
         config: &Config,
         now: Now,
     ) {
@@ -259,7 +264,7 @@ impl Roster {
         // A lost hub cannot report whether it still expects its sites, so they stay in the roster
         // for as long as the hub does.
         let is_missed = |region: &RegionId| {
-            unreached.get(region).is_some_and(|signs| signs.is_wanted && !signs.is_gone)
+            unreached.get(region).is_some_and(|evidence| evidence.is_wanted && !evidence.is_gone)
         };
         let is_lost_hub = |hub: &RegionId| is_missed(hub) && !ended.contains(hub);
         self.regions.retain(|region, it| {
@@ -272,21 +277,22 @@ impl Roster {
         }
         self.outage = self.find_outage(config);
         self.due = None;
-        for (region, signs) in unreached {
+        for (region, evidence) in unreached {
             let Some(absence) = self.get(region).and_then(|it| it.absence) else { continue };
             let may_be_off = config.spokes.contains(region)
-                && !runs(absence.cause)
+                && !shows_running(absence.cause)
                 && !self.is_in_outage(absence);
             let allowed = config.away.filter(|_| may_be_off).unwrap_or_default();
             let left = allowed.saturating_sub(now.unix.saturating_sub(absence.since));
             let Some(it) = self.regions.get_mut(region) else { continue };
             let is_away = absence.is_away || !left.is_zero();
             it.absence = Some(Absence { is_away, ..absence });
-            it.away_from = (is_away && !signs.is_linked).then(|| it.away_from.unwrap_or(now.mono));
+            it.away_from =
+                (is_away && !evidence.is_linked).then(|| it.away_from.unwrap_or(now.mono));
             let ends = [now.mono.saturating_add(left), it.until, it.refused_until];
             // A link becomes evidence after `LINKED_AFTER`, and may end before that. Neither
             // changes a route, so only a timer triggers the next call.
-            let link = signs.is_linked.then(|| now.mono + LINKED_AFTER);
+            let link = evidence.is_linked.then(|| now.mono + LINKED_AFTER);
             self.due =
                 ends.into_iter().filter(|end| *end > now.mono).chain(link).chain(self.due).min();
         }
@@ -308,9 +314,9 @@ impl Roster {
     }
 
     /// Returns the entry of a region, which may be new. Returns `None` if there is no room.
-    fn enter(&mut self, region: &RegionId) -> Option<&mut Expected> {
+    fn get_or_insert(&mut self, region: &RegionId) -> Option<&mut RosterEntry> {
         if self.regions.len() >= self.regions_max && !self.regions.contains_key(region) {
-            let rank = |it: &Expected| (it.hubs.is_empty(), it.absence.map(|it| it.since));
+            let rank = |it: &RosterEntry| (it.hubs.is_empty(), it.absence.map(|it| it.since));
             let displaced = self.absent().min_by_key(|(_, it)| rank(it))?.0.clone();
             self.regions.remove(&displaced);
         }
@@ -346,10 +352,10 @@ impl Roster {
                 (known.absence, known.began) = (absence, None);
             }
         } else if self.forgotten.get(&region, now).is_none()
-            && let Some(new) = self.enter(&region)
+            && let Some(new) = self.get_or_insert(&region)
         {
             let until = now + Duration::from_secs(hours.saturating_mul(HOUR_SECS)).min(LOST_FOR);
-            *new = Expected {
+            *new = RosterEntry {
                 gateways,
                 offer,
                 native,
@@ -359,7 +365,7 @@ impl Roster {
                 was_seed: !seeds.is_empty(),
                 advertised_sites,
                 until,
-                ..Expected::default()
+                ..RosterEntry::default()
             };
         }
         self.wake(now);
@@ -375,7 +381,7 @@ impl Roster {
         for (region, expected) in &mut self.regions {
             expected.hubs.retain(|hub| !is_peer(region, hub));
             if let Some(hub) = expected.hubs.first()
-                && !self.roles.on_named(region, hub, Conduct::Unknown)
+                && !self.roles.on_named_as_spoke(region, hub, SpokeConduct::Unknown)
             {
                 // A sibling has reported a hub for a region that is a data centre here.
                 expected.hubs.clear();
@@ -411,14 +417,14 @@ impl Roster {
     }
 
     /// Returns the regions that are away or lost.
-    pub(crate) fn absent(&self) -> impl Iterator<Item = (&RegionId, &Expected)> + Clone {
+    pub(crate) fn absent(&self) -> impl Iterator<Item = (&RegionId, &RosterEntry)> + Clone {
         self.regions.iter().filter(|(_, it)| it.absence.is_some())
     }
 
     /// Returns the regions for which the remembered offer has to be used, because their adverts may
     /// be incomplete. These include regions that have just returned, whose route can arrive before
     /// their offer.
-    pub(crate) fn remembered(&self) -> impl Iterator<Item = (&RegionId, &Expected)> + Clone {
+    pub(crate) fn remembered(&self) -> impl Iterator<Item = (&RegionId, &RosterEntry)> + Clone {
         self.regions.iter().filter(|(_, it)| it.absence.is_some() || !it.is_offer_current)
     }
 
@@ -433,12 +439,17 @@ impl Roster {
     }
 }
 
-impl Expected {
+impl RosterEntry {
     /// Updates the region's absence from the evidence, which is `None` if the region is reached,
     /// and from its hub's report. Returns false if the region is no longer expected.
-    fn review(&mut self, signs: Option<&Unreached>, claim: Option<&Absence>, now: Now) -> bool {
+    fn review(
+        &mut self,
+        evidence: Option<&AbsenceEvidence>,
+        claim: Option<&Absence>,
+        now: Now,
+    ) -> bool {
         self.is_claimed = claim.is_some();
-        let Some(&Unreached { cause, has_adverts, is_member, is_gone, .. }) = signs else {
+        let Some(&AbsenceEvidence { cause, has_adverts, is_member, is_gone, .. }) = evidence else {
             (self.absence, self.refused_until) = (None, Duration::ZERO);
             self.away_from = None;
             return true;
@@ -457,7 +468,7 @@ impl Expected {
         let began = self.began.map(|began| Duration::from_secs(now.date_of(began).as_secs()));
         let own = Absence { since: began.unwrap_or(before.unwrap_or(new).since), ..new };
         // The hub's report wins, unless we have our own evidence that the site is running.
-        self.absence = Some(claim.copied().filter(|_| !runs(cause)).unwrap_or(own));
+        self.absence = Some(claim.copied().filter(|_| !shows_running(cause)).unwrap_or(own));
         let is_spoke = !self.hubs.is_empty();
         // A clean shutdown counts as leaving only when it is new, or for a seed's region. One that
         // was already recorded may come from a sibling, and concern a member that we will only
@@ -469,7 +480,7 @@ impl Expected {
         // A refused link can add an entry, but its certificate can name any region. So that alone
         // does not count as having joined.
         let has_joined = !self.gateways.is_empty() || !self.offer.collectives.is_empty();
-        let is_due = (has_joined || self.is_only_named || runs(cause)) && is_member;
+        let is_due = (has_joined || self.is_only_named || shows_running(cause)) && is_member;
         !is_gone && (is_awaited || self.is_claimed || is_due)
     }
 }
@@ -479,7 +490,7 @@ fn new_absence(cause: AbsenceCause, now: Now) -> Absence {
 }
 
 /// Returns true if this cause of an absence shows that the region is running, and not switched off.
-fn runs(cause: AbsenceCause) -> bool {
+fn shows_running(cause: AbsenceCause) -> bool {
     matches!(cause, AbsenceCause::Running | AbsenceCause::Refused)
 }
 

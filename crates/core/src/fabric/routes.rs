@@ -40,7 +40,7 @@ use self::{
 };
 pub(crate) use self::{
     graph::Graph,
-    step::{Here, Step, next_step},
+    step::{FrameStep, StepContext, next_step},
     table::Table,
 };
 use crate::{
@@ -56,7 +56,7 @@ use crate::{
 #[derive(Debug, Default)]
 pub(crate) struct Routes {
     graph: Graph,
-    tables: BTreeMap<graph::Origin, KeptTable>,
+    tables: BTreeMap<graph::Origin, CachedTable>,
     /// The other regions that are spokes. Limit: the regions in the graph.
     spokes: BTreeSet<RegionId>,
     /// The version of the graph, which grows with each change.
@@ -71,13 +71,13 @@ const UPDATABLE_MAX: usize = 8;
 
 /// A table, with the intermediate results that are needed to update it.
 #[derive(Debug)]
-struct KeptTable {
+struct CachedTable {
     table: Table,
     distances: Option<PeerDistances>,
 }
 
 /// A gateway's id, its region and its advertised topology.
-pub(crate) type Place<'a> = (&'a GatewayId, &'a RegionId, &'a Topology);
+pub(crate) type GatewayTopology<'a> = (&'a GatewayId, &'a RegionId, &'a Topology);
 
 impl Routes {
     /// Replaces the graph. Returns true if the new one is different.
@@ -95,7 +95,10 @@ impl Routes {
     /// Updates the graph with the new topology adverts of some gateways. Returns true if the graph
     /// has changed. Returns `None` if it has to be built again from all adverts: see
     /// [`Self::update`].
-    pub(crate) fn change<'a>(&mut self, places: impl Iterator<Item = Place<'a>>) -> Option<bool> {
+    pub(crate) fn change<'a>(
+        &mut self,
+        places: impl Iterator<Item = GatewayTopology<'a>>,
+    ) -> Option<bool> {
         let mut delta = Delta::default();
         let mut whole = true;
         for place in places {
@@ -122,7 +125,11 @@ impl Routes {
         let is_shared = self.spokes.contains(origin) && !graph.names_carriers(origin);
         let origin = if is_shared { None } else { graph.origin(origin) };
         let room = self.tables.len() < UPDATABLE_MAX;
-        &self.tables.entry(origin).or_insert_with(|| KeptTable::new(graph, me, origin, room)).table
+        &self
+            .tables
+            .entry(origin)
+            .or_insert_with(|| CachedTable::new(graph, me, origin, room))
+            .table
     }
 
     /// Returns the paths through each peer to every other region, for frames created in `origin`.
@@ -156,7 +163,7 @@ impl Routes {
     }
 }
 
-impl KeptTable {
+impl CachedTable {
     fn new(graph: &Graph, me: &GatewayId, origin: graph::Origin, room: bool) -> Self {
         if graph.has_carriers() {
             return Self { table: Table::new(graph, me, origin), distances: None };

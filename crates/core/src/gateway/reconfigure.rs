@@ -37,7 +37,7 @@ impl Gateway {
         self.reconfigure_spokes(&before.spokes);
         self.traffic.queues.set_limits(&self.config.limits);
 
-        self.adverts.recheck_agreement();
+        self.adverts.reset_digest_backoff();
         if self.config.periods != before.periods {
             let links = self.peers.current_links().into_iter();
             self.actions.extend(links.filter_map(|link| request_pace(link, &self.config.periods)));

@@ -51,9 +51,9 @@ use std::{
 
 pub(crate) use self::active::{ActiveOrders, OrderOrigin};
 use self::{
-    following::Following,
+    following::FollowRules,
     forwarding::Forwarding,
-    matter::{Held, Matter, State, kept},
+    matter::{SharingState, StoredOrder, TargetOrders, kept_until},
 };
 use crate::{
     SUPPLIERS_MAX,
@@ -68,8 +68,8 @@ use crate::{
     },
 };
 
-/// Limit on the orders in one quota, in bytes. See `Account` in [`matter`].
-const ACCOUNT_BYTES_MAX: usize = 8 << 20;
+/// Limit on the orders in one quota, in bytes. See `OrderQuota` in [`matter`].
+const QUOTA_BYTES_MAX: usize = 8 << 20;
 /// Limit on all followed orders, and separately on all others, in bytes. The orders of our own
 /// region may exceed it.
 const STORE_BYTES_MAX: usize = 64 << 20;
@@ -80,13 +80,13 @@ const DAY_SECONDS: u64 = 24 * 3600;
 
 /// All orders that this gateway knows, whether or not they are in force.
 ///
-/// Limits: [`ACCOUNT_BYTES_MAX`] and [`STORE_BYTES_MAX`]. Beyond them, the store evicts orders of
+/// Limits: [`QUOTA_BYTES_MAX`] and [`STORE_BYTES_MAX`]. Beyond them, the store evicts orders of
 /// the same quota that stop nothing here. If there are none, it refuses the new order.
 #[derive(Debug)]
 pub(crate) struct OrderStore {
     ours: RegionId,
     sites: Sites,
-    matters: BTreeMap<Stop, Matter>,
+    by_target: BTreeMap<Stop, TargetOrders>,
     forwarding: Forwarding,
     /// The time of the last [`Self::review`], since 1970-01-01 UTC. The fields below are the
     /// results of that call.
@@ -115,7 +115,7 @@ impl OrderStore {
         Self {
             sites: Sites::none(ours.clone()),
             ours,
-            matters: BTreeMap::new(),
+            by_target: BTreeMap::new(),
             forwarding: Forwarding::new(unix),
             unix,
             force: ActiveOrders::default(),
@@ -133,7 +133,7 @@ impl OrderStore {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.held().count()
+        self.all_stored().count()
     }
 
     /// Adds an order from a peer. Returns whether the order is new, and an error if this gateway
@@ -148,15 +148,16 @@ impl OrderStore {
         entry.compared = Some(day_of(unix));
         entry.notes = OrderNotes::default();
         entry.renewed = entry.credible_renewal(unix);
-        let is_followed = self.settings(policy).follows(&entry);
-        let (is_new, result) = self.admit(&Held::new(entry, State::Shared, is_followed), unix);
+        let is_followed = self.follow_rules(policy).follows(&entry);
+        let (is_new, result) =
+            self.admit(&StoredOrder::new(entry, SharingState::Shared, is_followed), unix);
         // An order that is not followed would have no effect here, so refusing it is not a fault.
         (is_new, if is_followed { result } else { Ok(()) })
     }
 
     /// Stores an order unless it is refused or adds nothing. Returns the same values as
     /// [`Self::take`].
-    fn admit(&mut self, new: &Held, unix: Duration) -> (bool, Result<(), OrderRefusal>) {
+    fn admit(&mut self, new: &StoredOrder, unix: Duration) -> (bool, Result<(), OrderRefusal>) {
         let entry = &new.entry;
         if entry.order.ends.is_none() && entry.order.made > unix.saturating_add(AHEAD_MAX) {
             // An order of release 0.2.0 ends all orders with an earlier date. One that is dated far
@@ -168,14 +169,14 @@ impl OrderStore {
             let is_ours = entry.region == self.ours && entry.suppliers.is_empty();
             return (is_ours && self.forwarding.take(entry.order.clone()), Ok(()));
         }
-        let matter = self.matters.get(&entry.order.stop);
+        let orders = self.by_target.get(&entry.order.stop);
         // An expired halt is reported but still stored, because it applies if our clock turns out
         // to be wrong.
         let is_expired = entry.order.is_stop
-            && entry.order.until.max(kept(entry)) <= unix
-            && !matter.is_some_and(|matter| matter.is_withdrawn(entry));
+            && entry.order.until.max(kept_until(entry)) <= unix
+            && !orders.is_some_and(|orders| orders.is_withdrawn(entry));
         let result = if is_expired { Err(OrderRefusal::Expired) } else { Ok(()) };
-        if matter.is_some_and(|matter| matter.covers(new)) {
+        if orders.is_some_and(|orders| orders.already_covers(new)) {
             return (false, result);
         }
         if entry.suppliers.len() > SUPPLIERS_MAX {
@@ -196,32 +197,36 @@ impl OrderStore {
         without_renewals(&mut entry.order);
         entry.compared.get_or_insert(day_of(self.unix));
         if !matches!(entry.order.stop, Stop::Forwarding { .. }) {
-            let is_followed = self.settings(policy).follows(&entry);
-            self.add(&Held::new(entry, State::Shared, is_followed));
+            let is_followed = self.follow_rules(policy).follows(&entry);
+            self.add(&StoredOrder::new(entry, SharingState::Shared, is_followed));
         }
     }
 
     /// Returns our region's orders that peers get. Leaves out those with a supplier, because that
     /// region may have invented them.
     pub(crate) fn own(&self) -> impl Iterator<Item = &OrderEntry> {
-        let shared = self.held().filter(|held| held.state == State::Shared).map(|held| &held.entry);
+        let shared = self
+            .all_stored()
+            .filter(|stored| stored.state == SharingState::Shared)
+            .map(|stored| &stored.entry);
         shared.filter(|entry| entry.region == self.ours && entry.suppliers.is_empty())
     }
 
     /// Replaces the signature of one of the orders that [`Self::own`] returns.
     pub(crate) fn renew(&mut self, signed: &OrderEntry) {
-        if let Some(matter) = self.matters.get_mut(&signed.order.stop) {
-            matter.renew(signed, self.unix);
+        if let Some(orders) = self.by_target.get_mut(&signed.order.stop) {
+            orders.renew(signed, self.unix);
         }
     }
 
     /// Returns the checksum that the orders with this key had before their signatures were renewed.
     /// A peer that offers this checksum has nothing new.
     pub(crate) fn former_checksum(&self, key: &OrderKey) -> Option<u64> {
-        let held = self.matters.get(&key.stop)?.iter();
-        let shared =
-            held.filter(|held| held.state == State::Shared && held.entry.region == key.region);
-        shared.map(|held| held.former_checksum).reduce(u64::wrapping_add)
+        let stored = self.by_target.get(&key.stop)?.iter();
+        let shared = stored.filter(|stored| {
+            stored.state == SharingState::Shared && stored.entry.region == key.region
+        });
+        shared.map(|stored| stored.former_checksum).reduce(u64::wrapping_add)
     }
 
     /// Creates the order for an operator's command, and applies it. Returns it if the driver has to
@@ -239,47 +244,47 @@ impl OrderStore {
             self.forwarding.give(given, unix);
             return None;
         }
-        let none = Matter::default();
-        let matter = self.matters.get(&given.stop).unwrap_or(&none);
-        let stays = |Held { entry, is_active, .. }: &Held| {
+        let none = TargetOrders::default();
+        let orders = self.by_target.get(&given.stop).unwrap_or(&none);
+        let stays = |StoredOrder { entry, is_active, .. }: &StoredOrder| {
             *is_active
                 && entry.region == self.ours
                 && entry.suppliers.is_empty()
-                && draft::spares(&given, &entry.order, unix)
+                && draft::keeps_longer_halt(&given, &entry.order, unix)
         };
         // The operator asked not to shorten a halt, and one of ours already lasts at least as long.
-        if matter.iter().any(stays) {
+        if orders.iter().any(stays) {
             return None;
         }
-        let order = matter.draft(given, self.settings(policy), unix);
+        let order = orders.draft(given, self.follow_rules(policy), unix);
         let compared = Some(day_of(unix));
         let entry = OrderEntry { compared, ..OrderEntry::unsigned(self.ours.clone(), order) };
-        let held = Held::new(entry, State::Unsigned, true);
+        let stored = StoredOrder::new(entry, SharingState::Unsigned, true);
         // Our operator's order is stored even if the quota is full. `is_full` already limits the
         // number of our orders in force.
-        self.make_room(&held).unwrap_or_default();
-        self.add(&held);
-        Some(held.entry)
+        self.make_room(&stored).unwrap_or_default();
+        self.add(&stored);
+        Some(stored.entry)
     }
 
     /// Removes all orders that these regions have given or supplied. Returns true if there were any.
     pub(crate) fn forget(&mut self, regions: &BTreeSet<RegionId>) -> bool {
         let before = self.len();
-        self.retain(|held| !held.entry.sources().any(|region| regions.contains(region)));
+        self.retain(|stored| !stored.entry.sources().any(|region| regions.contains(region)));
         self.len() < before
     }
 
     /// Removes the orders that had expired at the last [`Self::review`]. Call it only if the clock
     /// is trusted, because a clock that is ahead would remove valid orders for good.
     pub(crate) fn forget_expired(&mut self) {
-        self.retain(|held| held.state != State::Expired);
+        self.retain(|stored| stored.state != SharingState::Expired);
     }
 
     /// Records that this gateway was in step with another region at the last [`Self::review`], and
     /// so has missed no lift until then.
     pub(crate) fn note_compared(&mut self) {
         let day = day_of(self.unix);
-        self.matters.values_mut().for_each(|matter| matter.note_compared(day));
+        self.by_target.values_mut().for_each(|orders| orders.note_compared(day));
     }
 
     /// Recomputes which orders are in force. Returns the keys whose orders have changed, and must
@@ -287,13 +292,13 @@ impl OrderStore {
     pub(crate) fn review(&mut self, policy: &Policy, unix: Duration) -> Vec<OrderKey> {
         self.unix = unix;
         self.forwarding.on_clock(unix);
-        let following = Following { ours: &self.ours, policy, sites: &self.sites };
-        self.matters.values_mut().for_each(|matter| matter.review(following, unix));
+        let following = FollowRules { ours: &self.ours, policy, sites: &self.sites };
+        self.by_target.values_mut().for_each(|orders| orders.review(following, unix));
         self.force = self.following(policy);
         let mut checksums = BTreeMap::new();
-        for held in self.held().filter(|held| held.state == State::Shared) {
-            let sum: &mut u64 = checksums.entry(held.entry.key()).or_default();
-            *sum = sum.wrapping_add(held.checksum);
+        for stored in self.all_stored().filter(|stored| stored.state == SharingState::Shared) {
+            let sum: &mut u64 = checksums.entry(stored.entry.key()).or_default();
+            *sum = sum.wrapping_add(stored.checksum);
         }
         let before = std::mem::replace(&mut self.checksums, checksums);
         let changed = self.checksums.iter().filter(|(key, sum)| before.get(key) != Some(sum));
@@ -307,39 +312,41 @@ impl OrderStore {
 
     /// Returns the known orders that would be in force under this policy.
     pub(crate) fn following(&self, policy: &Policy) -> ActiveOrders {
-        let following = self.settings(policy);
-        let holders = self.matters.values().flat_map(|matter| self.holders(matter, following));
-        let mut holders: Vec<_> = holders.collect();
+        let following = self.follow_rules(policy);
+        let active_entries =
+            self.by_target.values().flat_map(|orders| self.active_entries(orders, following));
+        let mut active_entries: Vec<_> = active_entries.collect();
         // If several orders have one target, a rejection names the one that was added last. Ours go
         // last, because our operators can always lift those.
-        holders.sort_by_key(|entry| entry.region == self.ours);
+        active_entries.sort_by_key(|entry| entry.region == self.ours);
         let mut force = ActiveOrders::default();
-        holders.iter().for_each(|entry| force.add(&entry.region, &entry.order, &self.ours));
+        active_entries.iter().for_each(|entry| force.add(&entry.region, &entry.order, &self.ours));
         self.forwarding.in_force().for_each(|order| force.add(&self.ours, order, &self.ours));
         force
     }
 
     /// Returns the regions whose halts of this target are in force here.
     pub(crate) fn halting(&self, stop: &Stop) -> impl Iterator<Item = &RegionId> {
-        let matter = self.matters.get(stop).filter(|_| stop.is_halt());
-        let held = matter.into_iter().flat_map(Matter::iter);
-        held.filter(|held| held.is_active).map(|held| &held.entry.region)
+        let orders = self.by_target.get(stop).filter(|_| stop.is_halt());
+        let stored = orders.into_iter().flat_map(TargetOrders::iter);
+        stored.filter(|stored| stored.is_active).map(|stored| &stored.entry.region)
     }
 
     /// Returns true if our region has an order with this target that may be in force at any
     /// gateway.
     pub(crate) fn has_own(&self, stop: &Stop) -> bool {
-        self.matters.get(stop).is_some_and(|matter| {
-            matter
+        self.by_target.get(stop).is_some_and(|orders| {
+            orders
                 .entries()
-                .any(|entry| entry.region == self.ours && matter.could_hold(entry, self.unix))
+                .any(|entry| entry.region == self.ours && orders.may_apply(entry, self.unix))
         })
     }
 
     /// Returns true if our region already has [`ORDERS_MAX`] orders in force with other targets.
     pub(crate) fn is_full(&self, stop: &Stop) -> bool {
-        let ours = self.held().filter(|held| held.is_active && held.entry.region == self.ours);
-        let orders = ours.map(|held| &held.entry.order).chain(self.forwarding.iter());
+        let ours =
+            self.all_stored().filter(|stored| stored.is_active && stored.entry.region == self.ours);
+        let orders = ours.map(|stored| &stored.entry.order).chain(self.forwarding.iter());
         let others: BTreeSet<_> =
             orders.map(|order| &order.stop).filter(|it| *it != stop).collect();
         others.len() >= ORDERS_MAX
@@ -348,7 +355,9 @@ impl OrderStore {
     /// Returns the next time at which an order expires or may be forgotten, by the wall clock.
     /// Returns `None` if there are no orders.
     pub(crate) fn next_change(&self) -> Option<Duration> {
-        let times = self.held().flat_map(|held| [held.entry.order.until, kept(&held.entry)]);
+        let times = self
+            .all_stored()
+            .flat_map(|stored| [stored.entry.order.until, kept_until(&stored.entry)]);
         times.map(|time| if time > self.unix { time } else { Duration::MAX }).min()
     }
 
@@ -362,65 +371,74 @@ impl OrderStore {
         &self,
         key: &OrderKey,
     ) -> impl Iterator<Item = (&OrderEntry, u64)> + use<'_> {
-        let held = self.matters.get(&key.stop).into_iter().flat_map(Matter::iter);
-        let is_shared =
-            |held: &&Held| held.state == State::Shared && held.entry.region == key.region;
-        let mut shared: Vec<_> = held.filter(is_shared).collect();
-        shared.sort_by_key(|held| held.entry.suppliers.len());
-        shared.into_iter().take(ORDER_ENTRIES_MAX).map(|held| (&held.entry, held.checksum))
+        let stored = self.by_target.get(&key.stop).into_iter().flat_map(TargetOrders::iter);
+        let is_shared = |stored: &&StoredOrder| {
+            stored.state == SharingState::Shared && stored.entry.region == key.region
+        };
+        let mut shared: Vec<_> = stored.filter(is_shared).collect();
+        shared.sort_by_key(|stored| stored.entry.suppliers.len());
+        shared.into_iter().take(ORDER_ENTRIES_MAX).map(|stored| (&stored.entry, stored.checksum))
     }
 
     /// Returns the orders to keep for the next start.
     pub(crate) fn stored(&self) -> Vec<OrderEntry> {
-        self.held().map(|held| held.entry.clone()).collect()
+        self.all_stored().map(|stored| stored.entry.clone()).collect()
     }
 
-    fn held(&self) -> impl Iterator<Item = &Held> {
-        self.matters.values().flat_map(Matter::iter)
+    fn all_stored(&self) -> impl Iterator<Item = &StoredOrder> {
+        self.by_target.values().flat_map(TargetOrders::iter)
     }
 
-    fn settings<'a>(&'a self, policy: &'a Policy) -> Following<'a> {
-        Following { ours: &self.ours, policy, sites: &self.sites }
+    fn follow_rules<'a>(&'a self, policy: &'a Policy) -> FollowRules<'a> {
+        FollowRules { ours: &self.ours, policy, sites: &self.sites }
     }
 
     /// Returns those orders with one target that are in force, the newest last.
-    fn holders<'a>(&self, matter: &'a Matter, following: Following<'_>) -> Vec<&'a OrderEntry> {
-        matter.entries().filter(|entry| matter.is_active(entry, following, self.unix)).collect()
+    fn active_entries<'a>(
+        &self,
+        orders: &'a TargetOrders,
+        following: FollowRules<'_>,
+    ) -> Vec<&'a OrderEntry> {
+        orders.entries().filter(|entry| orders.is_active(entry, following, self.unix)).collect()
     }
 
-    fn add(&mut self, new: &Held) {
-        self.matters.entry(new.entry.order.stop.clone()).or_default().add(new);
+    fn add(&mut self, new: &StoredOrder) {
+        self.by_target.entry(new.entry.order.stop.clone()).or_default().add(new);
     }
 
-    fn retain(&mut self, keep: impl Fn(&Held) -> bool) {
-        self.matters.values_mut().for_each(|matter| matter.retain(&keep));
-        self.matters.retain(|_, matter| matter.iter().next().is_some());
+    fn retain(&mut self, keep: impl Fn(&StoredOrder) -> bool) {
+        self.by_target.values_mut().for_each(|orders| orders.retain(&keep));
+        self.by_target.retain(|_, orders| orders.iter().next().is_some());
     }
 
     /// Evicts orders from the quota of a new order until the new one fits. Returns false if the new
     /// order is less important than all that could be evicted, and should be ignored.
-    fn make_room(&mut self, new: &Held) -> Result<bool, OrderRefusal> {
-        let (account, stop) = (new.account(), &new.entry.order.stop);
-        let is_owned = |held: &Held| held.account() == account;
-        let need = self.matters.get(stop).unwrap_or(&Matter::default()).need(new, self.unix);
+    fn make_room(&mut self, new: &StoredOrder) -> Result<bool, OrderRefusal> {
+        let (quota, stop) = (new.quota(), &new.entry.order.stop);
+        let is_in_quota = |stored: &StoredOrder| stored.quota() == quota;
+        let need = self
+            .by_target
+            .get(stop)
+            .unwrap_or(&TargetOrders::default())
+            .eviction_rank(new, self.unix);
         loop {
-            let alike = self.held().filter(|held| held.is_followed == new.is_followed);
-            let all: usize = alike.map(|held| weight(&held.entry)).sum();
-            let owned = self.held().filter(|held| is_owned(held));
-            let owned: usize = owned.map(|held| weight(&held.entry)).sum();
+            let alike = self.all_stored().filter(|stored| stored.is_followed == new.is_followed);
+            let all: usize = alike.map(|stored| weight(&stored.entry)).sum();
+            let owned = self.all_stored().filter(|stored| is_in_quota(stored));
+            let owned: usize = owned.map(|stored| weight(&stored.entry)).sum();
             // If the quota already has an order with this target, the new one usually replaces it.
             // It may also be its lift, which must get in even when the quota is full.
-            let is_known = self.matters.get(stop).is_some_and(|it| it.iter().any(is_owned));
-            let has_room = owned + weight(&new.entry) <= ACCOUNT_BYTES_MAX
-                && (all + weight(&new.entry) <= STORE_BYTES_MAX || *account.region == self.ours);
-            if has_room || (is_known && owned <= 2 * ACCOUNT_BYTES_MAX) {
+            let is_known = self.by_target.get(stop).is_some_and(|it| it.iter().any(is_in_quota));
+            let has_room = owned + weight(&new.entry) <= QUOTA_BYTES_MAX
+                && (all + weight(&new.entry) <= STORE_BYTES_MAX || *quota.region == self.ours);
+            if has_room || (is_known && owned <= 2 * QUOTA_BYTES_MAX) {
                 return Ok(true);
             }
             // The quota's orders with one target are evicted together. Otherwise, a lift could be
             // evicted before its halt, which would then apply again.
-            let needless = self.matters.iter().filter_map(|(stop, matter)| {
-                let owned = matter.iter().filter(|held| is_owned(held));
-                let need = owned.map(|held| matter.need(held, self.unix)).max();
+            let needless = self.by_target.iter().filter_map(|(stop, orders)| {
+                let owned = orders.iter().filter(|stored| is_in_quota(stored));
+                let need = owned.map(|stored| orders.eviction_rank(stored, self.unix)).max();
                 need.filter(|(is_active, ..)| !is_active).map(|need| (need, stop))
             });
             let least = needless.min().ok_or(OrderRefusal::Full)?;
@@ -430,7 +448,7 @@ impl OrderStore {
                 return Ok(false);
             }
             let least = least.1.clone();
-            self.retain(|held| held.entry.order.stop != least || !is_owned(held));
+            self.retain(|stored| stored.entry.order.stop != least || !is_in_quota(stored));
         }
     }
 }

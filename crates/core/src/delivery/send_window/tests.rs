@@ -184,5 +184,5 @@ fn express_frames_pass_a_full_window_within_a_limit() {
     }
     assert_eq!((next - 1) * 4096, EXPRESS_BYTES_MAX);
     window.on_acknowledged(next, now);
-    assert_eq!((window.in_flight, window.beyond), (0, 0));
+    assert_eq!((window.in_flight, window.beyond_window), (0, 0));
 }

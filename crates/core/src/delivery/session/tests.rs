@@ -25,7 +25,7 @@ fn frames_are_sent_within_credit_and_retained_until_acknowledged() {
     for unit in 0..2 {
         assert!(outbox.has_room(500, u64::MAX));
         let number = outbox.send(frame(unit), 500).number;
-        assert_eq!(inbox.on_frame(Epoch(1), number, 500, soon()), Arrival::Accepted);
+        assert_eq!(inbox.on_frame(Epoch(1), number, 500, soon()), FrameCheck::Accepted);
     }
     assert!(!outbox.has_room(1, u64::MAX), "credit is used up");
     inbox.release(500, soon());
@@ -48,11 +48,11 @@ fn a_resumed_session_repeats_only_frames_that_did_not_arrive() {
     for unit in 0..3 {
         outbox.send(frame(unit), 10);
     }
-    assert_eq!(inbox.on_frame(Epoch(1), 0, 10, soon()), Arrival::Accepted);
+    assert_eq!(inbox.on_frame(Epoch(1), 0, 10, soon()), FrameCheck::Accepted);
     let again = outbox.on_accept(inbox.accept()).unwrap().unwrap();
     assert_eq!(again.iter().map(|frame| frame.number).collect::<Vec<_>>(), [1, 2]);
     assert_eq!(outbox.retransmissions(), 2);
-    assert_eq!(inbox.on_frame(Epoch(1), 0, 10, soon()), Arrival::Stale);
+    assert_eq!(inbox.on_frame(Epoch(1), 0, 10, soon()), FrameCheck::Stale);
 }
 
 #[test]
@@ -69,10 +69,10 @@ fn frames_are_in_doubt_if_the_receiver_does_not_know_the_epoch() {
 #[test]
 fn a_receiver_accepts_only_the_next_number() {
     let (_, mut inbox) = opened();
-    assert!(matches!(inbox.on_frame(Epoch(1), 1, 10, soon()), Arrival::Breach(_)));
-    assert_eq!(inbox.on_frame(Epoch(2), 0, 10, soon()), Arrival::Stale);
-    assert!(matches!(inbox.on_frame(Epoch(1), 0, WINDOW + 1, soon()), Arrival::Breach(_)));
-    assert_eq!(inbox.on_frame(Epoch(1), 0, WINDOW, soon()), Arrival::Accepted);
+    assert!(matches!(inbox.on_frame(Epoch(1), 1, 10, soon()), FrameCheck::Breach(_)));
+    assert_eq!(inbox.on_frame(Epoch(2), 0, 10, soon()), FrameCheck::Stale);
+    assert!(matches!(inbox.on_frame(Epoch(1), 0, WINDOW + 1, soon()), FrameCheck::Breach(_)));
+    assert_eq!(inbox.on_frame(Epoch(1), 0, WINDOW, soon()), FrameCheck::Accepted);
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn smaller_window_keeps_the_credit_that_was_granted() {
     assert_eq!(inbox.ack().granted, 3 * WINDOW);
     inbox.set_window(WINDOW);
     assert_eq!(inbox.ack().granted, 3 * WINDOW);
-    assert_eq!(inbox.on_frame(Epoch(1), 0, 3 * WINDOW, soon()), Arrival::Accepted);
+    assert_eq!(inbox.on_frame(Epoch(1), 0, 3 * WINDOW, soon()), FrameCheck::Accepted);
     inbox.release(3 * WINDOW, soon());
     assert_eq!(inbox.ack().granted, 4 * WINDOW);
 }

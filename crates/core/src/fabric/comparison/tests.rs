@@ -32,7 +32,7 @@ impl Replica for Numbers {
 #[derive(Default)]
 struct End {
     numbers: Numbers,
-    comparison: Comparison<u16>,
+    comparison: PeerComparison<u16>,
     refuses: bool,
 }
 
@@ -42,7 +42,7 @@ impl End {
         for (key, number) in numbers {
             end.numbers.0.entry(key).or_default().insert(number);
         }
-        end.comparison.ask();
+        end.comparison.start();
         end
     }
 
@@ -99,7 +99,7 @@ fn second_summary_of_one_end_leaves_nobody_waiting() {
     let (mut a, mut b) = (End::with([(1, 1)]), End::with([(1, 1)]));
     exchange(&mut a, &mut b, 0);
     a.numbers.0.insert(2, [2].into());
-    a.comparison.ask();
+    a.comparison.start();
     exchange(&mut a, &mut b, 1);
     assert!(a.comparison.is_done() && b.comparison.is_done());
     assert_eq!(a.numbers, b.numbers);

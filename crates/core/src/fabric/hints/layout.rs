@@ -8,7 +8,7 @@ use antiphon_wire::Collective;
 
 use super::{
     GatewayHints,
-    local::{Known, Local},
+    local::{LocalCollective, LocalHints},
 };
 use crate::HINT_PARTS_MAX;
 use crate::model::hints::{Filter, HintsPart, IdentityHash, Slice};
@@ -45,7 +45,7 @@ pub(crate) struct Advertised<'a> {
 
 impl Advertised<'_> {
     /// Returns the number of advertised identities in a collective.
-    pub(crate) fn count(self, collective: &Collective, known: &Known) -> usize {
+    pub(crate) fn count(self, collective: &Collective, known: &LocalCollective) -> usize {
         // While many new nodes reply, they are counted up to a hundred times a second.
         let fresh = if self.except.is_empty() {
             known.fresh_len()
@@ -64,7 +64,7 @@ impl Advertised<'_> {
 impl Layout {
     /// Creates a layout for the known identities. Parts beyond [`HINT_PARTS_MAX`] are cut off: see
     /// [`Self::is_whole`].
-    pub(crate) fn new(local: &Local, advertised: Advertised<'_>) -> Self {
+    pub(crate) fn new(local: &LocalHints, advertised: Advertised<'_>) -> Self {
         let mut parts: Vec<Vec<Place>> = Vec::new();
         let mut room = 0;
         for (collective, known) in local.collectives() {
@@ -109,7 +109,7 @@ impl Layout {
         &self,
         index: u16,
         generation: u64,
-        local: &Local,
+        local: &LocalHints,
         advertised: Advertised<'_>,
     ) -> HintsPart {
         let places = self.parts.get(usize::from(index)).map(Vec::as_slice).unwrap_or_default();
@@ -126,7 +126,7 @@ impl Layout {
     }
 }
 
-fn filter(place: &Place, known: &Known, advertised: Advertised<'_>) -> Filter {
+fn filter(place: &Place, known: &LocalCollective, advertised: Advertised<'_>) -> Filter {
     let (shard, shards) = (place.shard, place.shards);
     let read = known.read();
     let begin = read.partition_point(|identity| identity.shard(shards) < shard);
@@ -157,10 +157,11 @@ mod tests {
         model::hints::{CollectiveInterest, InterestRead},
     };
 
-    fn local(counts: &[usize]) -> Local {
+    fn local(counts: &[usize]) -> LocalHints {
         let name = |n: usize| Collective::try_from(format!("c{n:04}")).unwrap();
         let names: BTreeSet<Collective> = (0..counts.len()).map(name).collect();
-        let mut local = Local::new(&names, &BTreeSet::new(), std::time::Duration::from_secs(120));
+        let mut local =
+            LocalHints::new(&names, &BTreeSet::new(), std::time::Duration::from_secs(120));
         let collectives = counts.iter().enumerate().map(|(n, count)| CollectiveInterest {
             collective: name(n),
             identities: (0..*count)

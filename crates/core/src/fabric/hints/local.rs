@@ -27,8 +27,8 @@ const READ_MAX: usize = 4_000_000;
 /// identities seen since, which are forgotten after two polls. If a limit is exceeded, the hints
 /// are not complete.
 #[derive(Debug)]
-pub(crate) struct Local {
-    collectives: BTreeMap<Collective, Known>,
+pub(crate) struct LocalHints {
+    collectives: BTreeMap<Collective, LocalCollective>,
     fresh_len: usize,
     /// The start of the last reading that reached a server.
     read: Option<Now>,
@@ -43,7 +43,7 @@ pub(crate) struct Local {
 
 /// The identities, agents and services of one collective in our region.
 #[derive(Debug, Default)]
-pub(crate) struct Known {
+pub(crate) struct LocalCollective {
     /// The identities from the last reading, sorted and without duplicates.
     read: Vec<IdentityHash>,
     /// The identities that were seen since the last reading, each with the time when it was seen,
@@ -57,9 +57,9 @@ pub(crate) struct Known {
 }
 
 /// The time that marks a configured identity in `fresh`, so that it never expires.
-const FOR_EVER: Duration = Duration::MAX;
+const CONFIGURED: Duration = Duration::MAX;
 
-impl Local {
+impl LocalHints {
     pub(crate) fn new(
         collectives: &BTreeSet<Collective>,
         configured: &BTreeSet<Identity>,
@@ -67,9 +67,9 @@ impl Local {
     ) -> Self {
         let mut fresh = IdentityMap::default();
         for identity in configured {
-            fresh.insert(IdentityHash::of(identity.as_str()), FOR_EVER);
+            fresh.insert(IdentityHash::of(identity.as_str()), CONFIGURED);
         }
-        let known = || Known { fresh: fresh.clone(), ..Known::default() };
+        let known = || LocalCollective { fresh: fresh.clone(), ..LocalCollective::default() };
         Self {
             collectives: collectives
                 .iter()
@@ -96,20 +96,20 @@ impl Local {
         let mut next = Self::new(collectives, configured, poll).collectives;
         for (collective, new) in &mut next {
             let Some(mut known) = self.collectives.remove(collective) else { continue };
-            known.fresh.retain(|_, seen| *seen != FOR_EVER);
-            new.fresh().for_each(|identity| known.fresh.insert(identity, FOR_EVER));
+            known.fresh.retain(|_, seen| *seen != CONFIGURED);
+            new.fresh().for_each(|identity| known.fresh.insert(identity, CONFIGURED));
             *new = known;
         }
         (self.collectives, self.poll) = (next, poll);
         self.count_fresh();
-        self.doubt();
+        self.mark_incomplete();
     }
 
-    pub(crate) fn collectives(&self) -> impl Iterator<Item = (&Collective, &Known)> {
+    pub(crate) fn collectives(&self) -> impl Iterator<Item = (&Collective, &LocalCollective)> {
         self.collectives.iter()
     }
 
-    pub(crate) fn get(&self, collective: &Collective) -> Option<&Known> {
+    pub(crate) fn get(&self, collective: &Collective) -> Option<&LocalCollective> {
         self.collectives.get(collective)
     }
 
@@ -160,7 +160,7 @@ impl Local {
 
     /// Marks the hints as incomplete until the next reading, because a node may have connected
     /// unnoticed.
-    pub(crate) fn doubt(&mut self) {
+    pub(crate) fn mark_incomplete(&mut self) {
         self.complete = false;
     }
 
@@ -273,12 +273,14 @@ impl Local {
     }
 
     fn count_fresh(&mut self) {
-        let ages = |known: &Known| known.fresh.values().filter(|seen| **seen != FOR_EVER).count();
+        let ages = |known: &LocalCollective| {
+            known.fresh.values().filter(|seen| **seen != CONFIGURED).count()
+        };
         self.fresh_len = self.collectives.values().map(ages).sum();
     }
 }
 
-impl Known {
+impl LocalCollective {
     /// Returns true if the identity is known. Unlike a filter, this has no false positives.
     pub(crate) fn holds(&self, identity: IdentityHash) -> bool {
         identity.is_in(&self.read) || self.fresh.contains(identity)
@@ -286,7 +288,7 @@ impl Known {
 
     /// Returns up to `count` identities from `from` onwards, sorted, and the value of `from` for
     /// the next page, if there may be one.
-    pub(crate) fn some_from(
+    pub(crate) fn identities_from(
         &self,
         from: IdentityHash,
         count: usize,
@@ -358,7 +360,7 @@ impl Known {
         read.shrink_to_fit();
         self.read = read;
         let read = &self.read;
-        self.fresh.retain(|identity, seen| *seen == FOR_EVER || !identity.is_in(read));
+        self.fresh.retain(|identity, seen| *seen == CONFIGURED || !identity.is_in(read));
         self.agents = NameList::new(&agents);
         // Keep the services that were found during the reading. It may have read their server
         // before they started.

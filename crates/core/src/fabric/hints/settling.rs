@@ -19,7 +19,7 @@ const CHANGE_MIN: usize = 5;
 
 /// The schedule of readings after a disturbance.
 #[derive(Debug)]
-pub(crate) struct Settling {
+pub(crate) struct SettlingSchedule {
     poll: Duration,
     /// The pause after the next complete reading.
     pause: Duration,
@@ -27,13 +27,13 @@ pub(crate) struct Settling {
     unsettled_until: Option<Duration>,
     /// True if this gateway has had a connection to the broker.
     was_connected: bool,
-    /// The time from which [`Self::may_hasten`] returns true again.
+    /// The time from which [`Self::may_read_early`] returns true again.
     hastens_at: Duration,
 }
 
 /// The numbers of identities before and after a reading, over all collectives.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct NodeCounts {
+pub(crate) struct IdentityCounts {
     /// Identities of the previous reading.
     pub(crate) before: usize,
     /// Identities that startup events and replies have shown since.
@@ -42,7 +42,7 @@ pub(crate) struct NodeCounts {
     pub(crate) after: usize,
 }
 
-impl Settling {
+impl SettlingSchedule {
     pub(crate) fn new(poll: Duration) -> Self {
         let hastens_at = Duration::ZERO;
         Self { poll, pause: poll, unsettled_until: None, was_connected: false, hastens_at }
@@ -64,8 +64,8 @@ impl Settling {
 
     /// Compares a reading with the previous one. Many nodes come or go at once when another server
     /// of the cluster restarts, or a network in between fails.
-    pub(crate) fn on_counted(&mut self, counts: NodeCounts, now: Duration) {
-        let NodeCounts { before, seen, after } = counts;
+    pub(crate) fn on_counted(&mut self, counts: IdentityCounts, now: Duration) {
+        let IdentityCounts { before, seen, after } = counts;
         let change = before.saturating_sub(after).max(after.saturating_sub(before + seen));
         if change >= CHANGE_MIN && change > before / 10 {
             self.disturb(now);
@@ -91,7 +91,7 @@ impl Settling {
 
     /// Returns true if the next reading may start early, because there is a sign that the last one
     /// is outdated. Any node can cause such signs, so only one is accepted in each [`RETURN_TIME`].
-    pub(crate) fn may_hasten(&mut self, now: Duration) -> bool {
+    pub(crate) fn may_read_early(&mut self, now: Duration) -> bool {
         let may = self.hastens_at <= now;
         if may {
             self.hastens_at = now + RETURN_TIME;

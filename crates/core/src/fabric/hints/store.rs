@@ -32,7 +32,7 @@ const COLLECTIVE_BYTES: usize = 256;
 /// that is not refreshed expires after `expiry`, together with its filters.
 #[derive(Debug)]
 pub(crate) struct HintStore {
-    entries: BTreeMap<AdvertKey, Entry>,
+    entries: BTreeMap<AdvertKey, StoredAdvert>,
     by_region: BTreeMap<RegionId, BTreeMap<GatewayId, GatewayHints>>,
     /// The last expired hints of each region, with their size in bytes. They show which nodes an
     /// absent region did not have. Limits: `gateways_max` regions, and another `bytes_max` bytes.
@@ -47,7 +47,7 @@ pub(crate) struct HintStore {
 }
 
 #[derive(Debug)]
-struct Entry {
+struct StoredAdvert {
     advert: Advert,
     refreshed: Duration,
 }
@@ -102,11 +102,12 @@ impl HintStore {
         let (region, gateway) = (advert.draft.region.clone(), key.gateway.clone());
         self.wake = self.wake.or(Some(now + self.expiry));
         self.bytes += weight(&advert);
-        if let Some(old) = self.entries.insert(key.clone(), Entry { advert, refreshed: now }) {
+        if let Some(old) = self.entries.insert(key.clone(), StoredAdvert { advert, refreshed: now })
+        {
             self.bytes = self.bytes.saturating_sub(weight(&old.advert));
         }
         if taken == Taken::Changed {
-            self.arrange(&region, &gateway);
+            self.rebuild_index(&region, &gateway);
         }
         taken
     }
@@ -117,7 +118,7 @@ impl HintStore {
             return false;
         }
         while !self.has_room(key, advert) {
-            if !self.displace(&advert.draft.region, weight(advert)) {
+            if !self.evict_from_largest(&advert.draft.region, weight(advert)) {
                 return false;
             }
         }
@@ -135,7 +136,7 @@ impl HintStore {
     /// Removes the hints of one gateway of the region that uses the most space. Does nothing if
     /// `region` would use at least as much with `more` bytes, so that a region cannot grow at the
     /// expense of smaller ones. Returns true if hints were removed.
-    fn displace(&mut self, region: &RegionId, more: u64) -> bool {
+    fn evict_from_largest(&mut self, region: &RegionId, more: u64) -> bool {
         let mut taken: BTreeMap<&RegionId, u64> = BTreeMap::new();
         for entry in self.entries.values() {
             *taken.entry(&entry.advert.draft.region).or_default() += weight(&entry.advert) + 1;
@@ -144,7 +145,7 @@ impl HintStore {
         let Some((largest, bytes)) = taken.into_iter().max_by_key(|(_, bytes)| *bytes) else {
             return false;
         };
-        let its = |(_, entry): &(&AdvertKey, &Entry)| entry.advert.draft.region == *largest;
+        let its = |(_, entry): &(&AdvertKey, &StoredAdvert)| entry.advert.draft.region == *largest;
         let last = self.entries.iter().rev().find(its).map(|(key, _)| key.gateway.clone());
         let (Some(gateway), true) = (last, newcomer < bytes) else { return false };
         self.forget(&gateway);
@@ -181,7 +182,7 @@ impl HintStore {
     fn adverts_of<'a>(
         &'a self,
         gateway: &GatewayId,
-    ) -> impl Iterator<Item = (&'a AdvertKey, &'a Entry)> {
+    ) -> impl Iterator<Item = (&'a AdvertKey, &'a StoredAdvert)> {
         self.entries
             .range(summary_of(gateway)..)
             .take_while(move |(key, _)| key.gateway == *gateway)
@@ -202,7 +203,7 @@ impl HintStore {
             return;
         }
         let expiry = self.expiry;
-        let old = |entry: &Entry| entry.refreshed + expiry <= now;
+        let old = |entry: &StoredAdvert| entry.refreshed + expiry <= now;
         let summaries = |key: &&AdvertKey| key.kind == AdvertKind::Hints;
         let gone =
             self.entries.iter().filter(|(_, entry)| old(entry) && !is_held(&entry.advert.draft));
@@ -214,7 +215,7 @@ impl HintStore {
                 self.bytes = self.bytes.saturating_sub(weight(&old.advert));
             }
         }
-        let is_over = |entry: &Entry| old(entry) && self.is_orphan(&entry.advert.draft);
+        let is_over = |entry: &StoredAdvert| old(entry) && self.is_orphan(&entry.advert.draft);
         let orphans = self.entries.iter().filter(|(_, entry)| is_over(entry));
         let orphans: Vec<AdvertKey> = orphans.map(|(key, _)| key.clone()).collect();
         for key in orphans {
@@ -322,8 +323,10 @@ impl HintStore {
 
     /// Rebuilds the index of one gateway from its summary and the parts that belong to that
     /// summary.
-    fn arrange(&mut self, region: &RegionId, gateway: &GatewayId) {
-        let Some(Entry { advert, .. }) = self.entries.get(&summary_of(gateway)) else { return };
+    fn rebuild_index(&mut self, region: &RegionId, gateway: &GatewayId) {
+        let Some(StoredAdvert { advert, .. }) = self.entries.get(&summary_of(gateway)) else {
+            return;
+        };
         let AdvertContent::Hints(hints) = &advert.draft.content else { return };
         let incarnation = advert.draft.stamp.incarnation;
         let part = |index| {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Expected, Roster};
+use super::{Roster, RosterEntry};
 use crate::{Config, RegionId, Spokes, fabric::seeds::Seeds};
 
 impl Roster {
@@ -43,7 +43,7 @@ impl Roster {
         self.regions.retain(|region, known| !known.is_only_named || named.contains(region));
         for region in named {
             if self.regions.len() < self.regions_max {
-                let new = || Expected { is_only_named: true, ..Expected::default() };
+                let new = || RosterEntry { is_only_named: true, ..RosterEntry::default() };
                 self.regions.entry(region.clone()).or_insert_with(new);
             }
             if let Some(known) = self.regions.get_mut(region).filter(|known| known.is_only_named) {

@@ -29,7 +29,7 @@ enum Role {
 /// What a region itself shows, when another hub names it as its spoke. If its gateways differ, the
 /// variant that is declared last counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Conduct {
+pub(crate) enum SpokeConduct {
     /// The region has no link with this gateway, and does not report that it is a spoke.
     Unknown,
     /// The region has a link with this gateway, and does not report that it is a spoke.
@@ -54,17 +54,22 @@ impl Roles {
     }
 
     /// Handles a hub that names a region as its spoke. Returns true if the region is a site.
-    pub(super) fn on_named(&mut self, region: &RegionId, hub: &RegionId, conduct: Conduct) -> bool {
+    pub(super) fn on_named_as_spoke(
+        &mut self,
+        region: &RegionId,
+        hub: &RegionId,
+        conduct: SpokeConduct,
+    ) -> bool {
         let known = self.0.get(region);
-        let has_agreed = conduct == Conduct::Agrees
+        let has_agreed = conduct == SpokeConduct::Agrees
             || matches!(known, Some(Role::Site { has_agreed: true, .. }));
         let is_site = has_agreed
             || match known {
                 Some(Role::DataCentre { .. }) => false,
                 // At a first start, the hub's advert may arrive before our link with a data centre
                 // is up, and make it a site by mistake. An address from an operator corrects that.
-                Some(Role::Site { .. }) => conduct != Conduct::ConfiguredPeer,
-                None => conduct == Conduct::Unknown,
+                Some(Role::Site { .. }) => conduct != SpokeConduct::ConfiguredPeer,
+                None => conduct == SpokeConduct::Unknown,
             };
         let role = if is_site {
             Role::Site { hub: hub.clone(), has_agreed }

@@ -5,7 +5,7 @@ fn with_region() -> (Roster, RegionId) {
     let mut roster = Roster::new(2);
     let region = "us".parse().unwrap();
     let gateways = ["us-1".parse().unwrap()].into();
-    assert!(roster.on_advertised(&region, Expected { gateways, ..Expected::default() }));
+    assert!(roster.on_advertised(&region, RosterEntry { gateways, ..RosterEntry::default() }));
     (roster, region)
 }
 
@@ -20,7 +20,7 @@ fn only_a_member_is_expected_after_a_stop_or_a_long_loss() {
         (AbsenceCause::Stopped, long, true, true),
     ] {
         let (mut roster, region) = with_region();
-        let signs = Unreached {
+        let signs = AbsenceEvidence {
             cause,
             is_member,
             is_wanted: true,
@@ -31,15 +31,15 @@ fn only_a_member_is_expected_after_a_stop_or_a_long_loss() {
         let unreached = [(region.clone(), signs)].into();
 
         for now in [at(0), at(seconds)] {
-            roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), now);
+            roster.review(&unreached, &ClaimedAbsences::new(), &config("eu", "eu-1"), now);
         }
 
         assert_eq!(roster.get(&region).is_some(), is_expected, "{unreached:?} for {seconds} s");
     }
 }
 
-fn lost() -> Unreached {
-    Unreached {
+fn lost() -> AbsenceEvidence {
+    AbsenceEvidence {
         cause: AbsenceCause::Unreachable,
         is_member: false,
         is_wanted: true,
@@ -62,22 +62,34 @@ fn with_reported_site() -> (Roster, RegionId, RegionId) {
 
 #[test]
 fn site_that_only_its_hub_reported_is_expected_while_that_hub_is_lost() {
-    let stopped = || Unreached { cause: AbsenceCause::Stopped, ..lost() };
+    let stopped = || AbsenceEvidence { cause: AbsenceCause::Stopped, ..lost() };
     for (case, of_hub, of_site, seconds, is_expected) in [
         ("hub is lost", Some(lost()), lost(), 60, true),
         ("hub no longer reports it", None, lost(), 60, false),
         ("hub is given up", Some(lost()), lost(), LOST_FOR.as_secs(), false),
         ("hub has left", Some(stopped()), lost(), 60, false),
-        ("member is stopped", Some(Unreached { is_member: true, ..stopped() }), lost(), 60, true),
-        ("hub is shut out", Some(Unreached { is_wanted: false, ..lost() }), lost(), 60, false),
-        ("site is removed", Some(lost()), Unreached { is_gone: true, ..lost() }, 60, false),
+        (
+            "member is stopped",
+            Some(AbsenceEvidence { is_member: true, ..stopped() }),
+            lost(),
+            60,
+            true,
+        ),
+        (
+            "hub is shut out",
+            Some(AbsenceEvidence { is_wanted: false, ..lost() }),
+            lost(),
+            60,
+            false,
+        ),
+        ("site is removed", Some(lost()), AbsenceEvidence { is_gone: true, ..lost() }, 60, false),
     ] {
         let (mut roster, hub, site) = with_reported_site();
         let mut unreached = BTreeMap::from([(site.clone(), of_site)]);
         unreached.extend(of_hub.map(|signs| (hub, signs)));
 
         for now in [at(0), at(seconds)] {
-            roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), now);
+            roster.review(&unreached, &ClaimedAbsences::new(), &config("eu", "eu-1"), now);
         }
 
         assert_eq!(roster.get(&site).is_some(), is_expected, "{case}");
@@ -90,8 +102,8 @@ fn reported_site_that_returns_without_a_route_outlasts_its_adverts() {
         let (mut roster, _, site) = with_reported_site();
 
         for (has_adverts, now) in [(true, at(0)), (false, at(seconds))] {
-            let unreached = [(site.clone(), Unreached { has_adverts, ..lost() })].into();
-            roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), now);
+            let unreached = [(site.clone(), AbsenceEvidence { has_adverts, ..lost() })].into();
+            roster.review(&unreached, &ClaimedAbsences::new(), &config("eu", "eu-1"), now);
         }
 
         assert_eq!(roster.get(&site).is_some(), is_expected, "after {seconds} s");
@@ -107,7 +119,7 @@ fn site_of_a_lost_hub_is_expected_after_a_restart() {
     }
     let unreached = [(hub, lost()), (site.clone(), lost())].into();
 
-    roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), at(60));
+    roster.review(&unreached, &ClaimedAbsences::new(), &config("eu", "eu-1"), at(60));
 
     assert!(roster.get(&site).is_some_and(|site| site.absence.is_some()));
 }
@@ -135,7 +147,7 @@ fn live_site_displaces_a_forgotten_one() {
     }
     assert_eq!(roster.review_sites(|_, _| false), [first, second.clone()].into());
 
-    roster.enter(&live).unwrap().hubs.insert(hub);
+    roster.get_or_insert(&live).unwrap().hubs.insert(hub);
 
     assert_eq!(roster.review_sites(|_, _| false), [second, live].into());
 }

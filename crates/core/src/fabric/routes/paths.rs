@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     graph::{Graph, Origin, UNREACHABLE},
-    table::{Peer, PeerDistances},
+    table::{PeerDistances, PeerSearch},
 };
 use crate::model::id::{GatewayId, RegionId};
 use crate::model::route::Route;
@@ -77,15 +77,15 @@ pub(super) fn paths(
         }
     }
     let is_spoke =
-        |peer: &&Peer| graph.place(peer.number).is_some_and(|(_, its)| spokes.contains(its));
+        |peer: &&PeerSearch| graph.place(peer.number).is_some_and(|(_, its)| spokes.contains(its));
     let dead_ends = distances.dead_ends.values().flatten().filter(|peer| !is_spoke(peer));
-    let always: Vec<&Peer> = distances.carriers.iter().chain(dead_ends).collect();
+    let always: Vec<&PeerSearch> = distances.transit_peers.iter().chain(dead_ends).collect();
     let others = graph.regions().filter(|(number, _)| Some(*number) != home);
     others
         .map(|(number, region)| {
             let ends = ends.get(&number).map_or(&[][..], Vec::as_slice);
             let route = distances.route(graph, ends);
-            let path = |peer: &Peer| path(graph, peer, ends, route.as_ref());
+            let path = |peer: &PeerSearch| path(graph, peer, ends, route.as_ref());
             let there = distances.dead_ends.get(&number).into_iter().flatten().filter(is_spoke);
             let peers = always.iter().copied().chain(there);
             let mut paths: Vec<PeerPath> = peers.filter_map(path).collect();
@@ -95,7 +95,12 @@ pub(super) fn paths(
         .collect()
 }
 
-fn path(graph: &Graph, peer: &Peer, ends: &[usize], route: Option<&Route>) -> Option<PeerPath> {
+fn path(
+    graph: &Graph,
+    peer: &PeerSearch,
+    ends: &[usize],
+    route: Option<&Route>,
+) -> Option<PeerPath> {
     let via = graph.gateway(peer.number)?.clone();
     let rest = ends.iter().map(|end| peer.distance(*end)).min();
     let rest = rest.filter(|rest| *rest != UNREACHABLE);
@@ -107,6 +112,6 @@ fn path(graph: &Graph, peer: &Peer, ends: &[usize], route: Option<&Route>) -> Op
         Some(route) if is_backup(route) => PathUse::Backup,
         Some(_) | None => PathUse::Dearer,
     };
-    let narrow = |cost: u64| u32::try_from(cost).unwrap_or(u32::MAX);
-    Some(PeerPath { via, link: narrow(peer.link), rest: rest.map(narrow), usage })
+    let saturate = |cost: u64| u32::try_from(cost).unwrap_or(u32::MAX);
+    Some(PeerPath { via, link: saturate(peer.link), rest: rest.map(saturate), usage })
 }

@@ -7,7 +7,7 @@ use super::Table;
 
 /// The next step for a frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum FrameStep {
     /// Publish it on our own broker.
     Publish,
     /// Send it to this peer.
@@ -20,7 +20,7 @@ pub(crate) enum Step {
 
 /// Everything besides the frame that its next step depends on.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Here<'a, F> {
+pub(crate) struct StepContext<'a, F> {
     /// The routing table for frames of this origin.
     pub(crate) table: &'a Table,
     /// True if this gateway is in the destination region and has a broker.
@@ -35,32 +35,39 @@ pub(crate) struct Here<'a, F> {
 ///
 /// No gateway gets the same frame twice, whatever the tables contain. They may be older or newer
 /// than those of the previous gateways.
-pub(crate) fn next_step(frame: &Frame, here: &Here<'_, impl Fn(&GatewayId) -> bool>) -> Step {
+pub(crate) fn next_step(
+    frame: &Frame,
+    context: &StepContext<'_, impl Fn(&GatewayId) -> bool>,
+) -> FrameStep {
     // If only a suspect link leads to the preferred gateway, any gateway of its region may publish
     // the frame instead.
-    let preferred = here.prefer.and_then(|gateway| here.table.gateway(gateway));
+    let preferred = context.prefer.and_then(|gateway| context.table.gateway(gateway));
     let preferred = preferred.filter(|route| !route.is_suspect());
-    let region = here.table.region(&frame.end.to);
-    let straight = |route: &Route| pick(route, frame, &here.open);
-    let detour = |route: &Route| detour(route, frame, &here.open);
+    let region = context.table.region(&frame.end.to);
+    let straight = |route: &Route| pick_next_hop(route, frame, &context.open);
+    let detour = |route: &Route| pick_backup(route, frame, &context.open);
     match preferred.and_then(straight) {
         Some(peer) => return hop_or_limit(peer, frame),
-        None if here.publishes => return Step::Publish,
+        None if context.publishes => return FrameStep::Publish,
         None => {}
     }
     let on = preferred
         .and_then(detour)
         .or_else(|| region.and_then(straight))
         .or_else(|| region.and_then(detour))
-        .or_else(|| region.and_then(|route| escape(route, frame, here)));
+        .or_else(|| region.and_then(|route| pick_escape(route, frame, context)));
     // No usable peer is left. If the routes lead back to where the frame has been, the gateways
     // there have lost their routes, and ours will change soon. So the frame waits.
-    on.map_or(Step::Wait, |peer| hop_or_limit(peer, frame))
+    on.map_or(FrameStep::Wait, |peer| hop_or_limit(peer, frame))
 }
 
 /// Chooses among the next hops that are open and have not had the frame. The choice depends on the
 /// frame's flow, so that the frames of one flow take the same path and keep their order.
-fn pick(route: &Route, frame: &Frame, open: impl Fn(&GatewayId) -> bool) -> Option<GatewayId> {
+fn pick_next_hop(
+    route: &Route,
+    frame: &Frame,
+    open: impl Fn(&GatewayId) -> bool,
+) -> Option<GatewayId> {
     let fit = |peer: &&GatewayId| !has_visited(frame, peer) && open(peer);
     let count = route.next_hops.iter().filter(fit).count() as u64;
     let index = usize::try_from(frame.end.flow.checked_rem(count)?).ok()?;
@@ -68,7 +75,11 @@ fn pick(route: &Route, frame: &Frame, open: impl Fn(&GatewayId) -> bool) -> Opti
 }
 
 /// Returns the route's backup, if it can be used.
-fn detour(route: &Route, frame: &Frame, open: impl Fn(&GatewayId) -> bool) -> Option<GatewayId> {
+fn pick_backup(
+    route: &Route,
+    frame: &Frame,
+    open: impl Fn(&GatewayId) -> bool,
+) -> Option<GatewayId> {
     let peer = &route.backup.as_ref()?.next_hop;
     (!has_visited(frame, peer) && open(peer)).then(|| peer.clone())
 }
@@ -78,20 +89,20 @@ fn detour(route: &Route, frame: &Frame, open: impl Fn(&GatewayId) -> bool) -> Op
 /// That happens if costs changed while the frame was on its way, so that the best route now leads
 /// back through gateways that would drop it. This route will not change again, so waiting would
 /// lose the frame.
-fn escape(
+fn pick_escape(
     route: &Route,
     frame: &Frame,
-    here: &Here<'_, impl Fn(&GatewayId) -> bool>,
+    context: &StepContext<'_, impl Fn(&GatewayId) -> bool>,
 ) -> Option<GatewayId> {
     let leads_back = route.next_hops.iter().all(|peer| has_visited(frame, peer));
-    let mut peers = here.table.escapes(&frame.end.to).iter().filter(|_| leads_back);
-    peers.find(|peer| !has_visited(frame, peer) && (here.open)(peer)).cloned()
+    let mut peers = context.table.escapes(&frame.end.to).iter().filter(|_| leads_back);
+    peers.find(|peer| !has_visited(frame, peer) && (context.open)(peer)).cloned()
 }
 
 fn has_visited(frame: &Frame, peer: &GatewayId) -> bool {
     frame.hop.visited.contains(peer)
 }
 
-fn hop_or_limit(peer: GatewayId, frame: &Frame) -> Step {
-    if frame.hop.limit == 0 { Step::Drop(DropReason::HopLimit) } else { Step::Hop(peer) }
+fn hop_or_limit(peer: GatewayId, frame: &Frame) -> FrameStep {
+    if frame.hop.limit == 0 { FrameStep::Drop(DropReason::HopLimit) } else { FrameStep::Hop(peer) }
 }

@@ -55,14 +55,14 @@ impl Table {
         let TableChanges { gateways, regions } = changes;
         let names: BTreeSet<&GatewayId> =
             gateways.iter().filter_map(|number| graph.gateway(*number)).collect();
-        let leans = |route: Option<&Route>| {
+        let uses_changed_hop = |route: Option<&Route>| {
             route.is_some_and(|route| route.next_hops.iter().any(|hop| names.contains(hop)))
         };
         // A change of the distance to this gateway can affect the backup of every route.
         let all = gateways.contains(&distances.me);
         let others = graph.gateways().filter(|(number, ..)| *number != distances.me);
         for (number, gateway, _) in others.filter(|_| !gateways.is_empty()) {
-            if all || gateways.contains(&number) || leans(self.gateways.get(gateway)) {
+            if all || gateways.contains(&number) || uses_changed_hop(self.gateways.get(gateway)) {
                 put(&mut self.gateways, gateway, distances.route(graph, &[number]));
             }
         }
@@ -71,7 +71,7 @@ impl Table {
             let ends = ends.get(&number).map_or(&[][..], Vec::as_slice);
             let changed =
                 regions.contains(&number) || ends.iter().any(|end| gateways.contains(end));
-            if all || changed || leans(self.regions.get(region)) {
+            if all || changed || uses_changed_hop(self.regions.get(region)) {
                 let paths = distances.paths(graph, ends);
                 put(&mut self.escapes, region, escapes(graph, &paths));
                 put(&mut self.regions, region, distances.route_over(graph, ends, paths));
@@ -114,10 +114,10 @@ pub(super) struct PeerDistances {
     /// `None` if other gateways may not send through this one.
     own: Option<OwnDistances>,
     /// The peers that may pass frames on to other regions.
-    pub(super) carriers: Vec<Peer>,
+    pub(super) transit_peers: Vec<PeerSearch>,
     /// The peers that may pass frames on only within their own region, by the number of that
     /// region.
-    pub(super) dead_ends: BTreeMap<usize, Vec<Peer>>,
+    pub(super) dead_ends: BTreeMap<usize, Vec<PeerSearch>>,
 }
 
 /// The distances from this gateway to all others.
@@ -129,7 +129,7 @@ struct OwnDistances {
 
 /// A peer to which frames may be sent, with the result of the search from it.
 #[derive(Debug)]
-pub(super) struct Peer {
+pub(super) struct PeerSearch {
     pub(super) number: usize,
     /// The cost of the link to the peer.
     pub(super) link: u64,
@@ -141,8 +141,8 @@ pub(super) struct Peer {
 
 /// A path to a destination through one peer.
 #[derive(Clone, Copy)]
-struct Path<'a> {
-    peer: &'a Peer,
+struct PathViaPeer<'a> {
+    peer: &'a PeerSearch,
     /// The distance from the peer to the destination.
     rest: u64,
 }
@@ -155,10 +155,10 @@ impl PeerDistances {
             let distances = Distances::Fabric(graph.distances(me, origin, graph.no_bounds()));
             OwnDistances { me, distances }
         });
-        let mut carriers = Vec::new();
-        let mut dead_ends: BTreeMap<usize, Vec<Peer>> = BTreeMap::new();
+        let mut transit_peers = Vec::new();
+        let mut dead_ends: BTreeMap<usize, Vec<PeerSearch>> = BTreeMap::new();
         for edge in graph.edges_for(vertex, origin) {
-            let mut peer = Peer::new(graph, edge, me, origin);
+            let mut peer = PeerSearch::new(graph, edge, me, origin);
             // A sibling is never treated as a dead end, even if our region is one. It may send
             // frames back to us, and only the full search accounts for that.
             match graph.dead_end(edge.to, origin).filter(|region| *region != vertex.region) {
@@ -168,11 +168,11 @@ impl PeerDistances {
                 }
                 None => {
                     peer.search(graph, origin, own.as_ref());
-                    carriers.push(peer);
+                    transit_peers.push(peer);
                 }
             }
         }
-        Some(Self { me, own, carriers, dead_ends })
+        Some(Self { me, own, transit_peers, dead_ends })
     }
 
     /// Updates the distances after changes in the graph. Returns the gateways, by number, to which
@@ -205,7 +205,7 @@ impl PeerDistances {
         }
         let mut changed = BTreeSet::new();
         let own = self.own.as_ref();
-        for peer in &mut self.carriers {
+        for peer in &mut self.transit_peers {
             let bound = |shift: &Shift| peer.bound(own, shift.to);
             if shifts.iter().any(|shift| touches(&peer.distances, shift, bound(shift))) {
                 let before = peer.search(graph, origin, own);
@@ -249,24 +249,29 @@ impl PeerDistances {
     }
 
     /// Returns the path through each peer to the nearest of `ends`.
-    fn paths(&self, graph: &Graph, ends: &[usize]) -> Vec<Path<'_>> {
+    fn paths(&self, graph: &Graph, ends: &[usize]) -> Vec<PathViaPeer<'_>> {
         let path = |peer| {
-            let rest = ends.iter().map(|end| Peer::distance(peer, *end)).min()?;
-            (rest != UNREACHABLE).then_some(Path { peer, rest })
+            let rest = ends.iter().map(|end| PeerSearch::distance(peer, *end)).min()?;
+            (rest != UNREACHABLE).then_some(PathViaPeer { peer, rest })
         };
         let first = ends.first().and_then(|end| graph.vertex(*end));
         let there = first.and_then(|end| self.dead_ends.get(&end.region));
-        self.carriers.iter().chain(there.into_iter().flatten()).filter_map(path).collect()
+        self.transit_peers.iter().chain(there.into_iter().flatten()).filter_map(path).collect()
     }
 
     /// Returns the route that uses the cheapest of these paths, which all lead to `ends`.
-    fn route_over(&self, graph: &Graph, ends: &[usize], paths: Vec<Path<'_>>) -> Option<Route> {
-        let cost = paths.iter().map(Path::cost).min()?;
+    fn route_over(
+        &self,
+        graph: &Graph,
+        ends: &[usize],
+        paths: Vec<PathViaPeer<'_>>,
+    ) -> Option<Route> {
+        let cost = paths.iter().map(PathViaPeer::cost).min()?;
         let (best, others): (Vec<_>, Vec<_>) =
             paths.into_iter().partition(|path| path.cost() == cost);
         let nearest = |end: &&usize| best.iter().any(|path| path.peer.distance(**end) == path.rest);
         Some(Route {
-            cost: narrow(cost),
+            cost: saturate(cost),
             next_hops: names(graph, best.iter().map(|path| path.peer.number)),
             ends: names(graph, ends.iter().filter(nearest).copied()),
             backup: self.backup(graph, &best, &others),
@@ -275,7 +280,12 @@ impl PeerDistances {
 
     /// Returns the best loop-free alternate. It prefers a peer whose paths also avoid the next
     /// hops, because that still works if a next hop has died, and then the cheapest.
-    fn backup(&self, graph: &Graph, best: &[Path<'_>], others: &[Path<'_>]) -> Option<Backup> {
+    fn backup(
+        &self,
+        graph: &Graph,
+        best: &[PathViaPeer<'_>],
+        others: &[PathViaPeer<'_>],
+    ) -> Option<Backup> {
         let cost = best.first()?.cost();
         let passable = self.own.is_some();
         let loop_free = others.iter().filter(|path| !passable || path.avoids(self.me, cost));
@@ -285,11 +295,11 @@ impl PeerDistances {
         });
         let (exposed, cost, number) = rated.min()?;
         let next_hop = graph.gateway(number)?.clone();
-        Some(Backup { next_hop, cost: narrow(cost), node_protecting: !exposed })
+        Some(Backup { next_hop, cost: saturate(cost), node_protecting: !exposed })
     }
 }
 
-impl Peer {
+impl PeerSearch {
     fn new(graph: &Graph, edge: Edge, me: usize, origin: Origin) -> Self {
         let vertex = graph.vertex(edge.to).filter(|vertex| vertex.passable);
         let back = vertex.and_then(|peer| graph.edges_for(peer, origin).find(|edge| edge.to == me));
@@ -328,7 +338,7 @@ impl Peer {
     }
 }
 
-impl Path<'_> {
+impl PathViaPeer<'_> {
     fn cost(&self) -> u64 {
         self.peer.link + self.rest
     }
@@ -355,9 +365,10 @@ fn touches(distances: &Distances, shift: &Shift, bound: u64) -> bool {
 /// Returns the peers whose paths are not the shortest, in the order in which to try them, or `None`
 /// if there are none. Paths over suspect links come last. Among the others, peers in the
 /// destination region come before cheaper paths, because a frame cannot get stuck again there.
-fn escapes(graph: &Graph, paths: &[Path<'_>]) -> Option<Vec<GatewayId>> {
-    let shortest = paths.iter().map(Path::cost).min()?;
-    let mut others: Vec<&Path<'_>> = paths.iter().filter(|path| path.cost() > shortest).collect();
+fn escapes(graph: &Graph, paths: &[PathViaPeer<'_>]) -> Option<Vec<GatewayId>> {
+    let shortest = paths.iter().map(PathViaPeer::cost).min()?;
+    let mut others: Vec<&PathViaPeer<'_>> =
+        paths.iter().filter(|path| path.cost() > shortest).collect();
     others.sort_by_key(|path| (path.cost() >= u64::from(SUSPECT_COST), path.rest > 0, path.cost()));
     let peers = others.iter().filter_map(|path| graph.gateway(path.peer.number));
     (!others.is_empty()).then(|| peers.take(ESCAPES_MAX).cloned().collect())
@@ -375,6 +386,6 @@ fn put<K: Ord + Clone, V>(table: &mut BTreeMap<K, V>, key: &K, value: Option<V>)
 }
 
 /// Returns a cost for display, limited to the largest `u32`.
-fn narrow(cost: u64) -> u32 {
+fn saturate(cost: u64) -> u32 {
     u32::try_from(cost).unwrap_or(u32::MAX)
 }

@@ -43,7 +43,7 @@ impl Gateway {
         self.review_partners();
         let database = self.adverts.database();
         let gossip = &self.gossip;
-        let by_gossip = self.adverts.search(
+        let by_gossip = self.adverts.find_next_hops(
             &self.peers,
             |peer| gossip.is_partner(peer),
             |gateway| database.topology(gateway).is_some_and(|(_, topology)| topology.gossips()),

@@ -39,7 +39,7 @@ mod tests;
 use std::{collections::BTreeMap, time::Duration};
 
 use self::{
-    exchange::{Exchange, Request},
+    exchange::{AdvertExchange, RenewalRequest},
     presence::Presences,
     sharing::Sharing,
 };
@@ -92,9 +92,9 @@ pub(crate) struct Adverts {
     /// The adverts that this gateway has last sent, and when.
     advertised: BTreeMap<AdvertKind, (AdvertContent, Duration)>,
     /// The exchange with each peer that has a link.
-    exchanges: BTreeMap<GatewayId, Exchange>,
+    exchanges: BTreeMap<GatewayId, AdvertExchange>,
     /// The renewals that this gateway has requested. Limit: one for each advert that is kept.
-    renewals: BTreeMap<AdvertKey, Request>,
+    renewals: BTreeMap<AdvertKey, RenewalRequest>,
     presences: Presences,
 }
 
@@ -301,7 +301,7 @@ impl Adverts {
     ) -> Vec<Action> {
         let mut actions = match taken {
             Taken::Full => return Vec::new(),
-            Taken::Known => return self.on_repeated(advert, from, peers, now),
+            Taken::Known => return self.on_known_advert(advert, from, peers, now),
             // Only the date is new, so only the peers that wait for a renewal need it.
             Taken::Renewed => Vec::new(),
             Taken::Refreshed | Taken::Changed => self.flood(advert, taken, from, peers),
@@ -351,7 +351,7 @@ impl Adverts {
         from: Option<&GatewayId>,
         peers: &Peers,
     ) -> Vec<Action> {
-        let (maker, key) = (&advert.draft.gateway, advert.draft.key());
+        let (creator, key) = (&advert.draft.gateway, advert.draft.key());
         // A topology or a refresh that comes straight from its creator is not passed on to the
         // creator's other peers, because they get it directly. In a full mesh, that takes one
         // message for each gateway instead of one for each pair. If such a link fails, the
@@ -359,7 +359,7 @@ impl Adverts {
         // refresh. Other adverts go to all peers, because no later advert would replace a lost one.
         let is_replaceable = key.kind == AdvertKind::Topology || taken == Taken::Refreshed;
         let direct =
-            self.database.topology(maker).filter(|_| is_replaceable && from == Some(maker));
+            self.database.topology(creator).filter(|_| is_replaceable && from == Some(creator));
         let cost = |gateway| direct.and_then(|(_, topology)| topology.adjacencies.get(gateway));
         let needing = peers.iter().filter(|(gateway, peer)| {
             Some(*gateway) != from

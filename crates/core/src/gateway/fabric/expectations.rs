@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     AbsenceCause, Gateway, GatewayId, RegionId, Topology,
-    fabric::roster::{Conduct, Expected, LINKED_AFTER, Unreached},
+    fabric::roster::{AbsenceEvidence, LINKED_AFTER, RosterEntry, SpokeConduct},
     gateway::{
         fabric::expected::extend,
         parts::{members::Members, rules::Rules, view::FabricView},
@@ -93,7 +93,7 @@ impl Expectations<'_> {
 
     /// Keeps the collectives that a region has forwarded beside an observer, while one of its gateways is
     /// lost. The observer's offer alone would make the region look like one that wants no requests.
-    pub(crate) fn keep_lost_forwarders(&self, known: &Expected, new: &mut Expected) {
+    pub(crate) fn keep_lost_forwarders(&self, known: &RosterEntry, new: &mut RosterEntry) {
         let beside_observer = &known.offer.collectives & &known.offer.observed;
         let only_observed = &new.offer.observed - &new.offer.collectives;
         let hidden = &beside_observer & &only_observed;
@@ -107,7 +107,7 @@ impl Expectations<'_> {
     }
 
     /// Returns what links, adverts and the list show about each expected region without a good route.
-    pub(crate) fn unreached_regions(&self) -> BTreeMap<RegionId, Unreached> {
+    pub(crate) fn unreached_regions(&self) -> BTreeMap<RegionId, AbsenceEvidence> {
         let peers = self.view.peers.values().filter(|peer| peer.works() && !peer.is_draining());
         let ages: BTreeMap<_, _> =
             peers.map(|it| (it.region(), it.link_age(self.view.now.mono))).collect();
@@ -120,7 +120,7 @@ impl Expectations<'_> {
             let runs = ages.get(region).is_some_and(|age| *age >= LINKED_AFTER);
             let cause =
                 if runs { AbsenceCause::Running } else { self.cause_of_absence(region, expected) };
-            let unreached = Unreached {
+            let unreached = AbsenceEvidence {
                 cause,
                 is_linked: ages.contains_key(region),
                 has_adverts: self.view.adverts.database().gateways_of(region).next().is_some(),
@@ -134,7 +134,7 @@ impl Expectations<'_> {
         all
     }
 
-    fn cause_of_absence(&self, region: &RegionId, expected: &Expected) -> AbsenceCause {
+    fn cause_of_absence(&self, region: &RegionId, expected: &RosterEntry) -> AbsenceCause {
         let (database, table) =
             (self.view.adverts.database(), self.view.fabric.routes.peek(self.view.region()));
         let leaves = |gateway: &GatewayId| self.members.leaves_in_order(gateway, self.view);
@@ -159,24 +159,24 @@ impl Expectations<'_> {
     }
 
     /// Returns the behaviour of a gateway that another hub names as its spoke.
-    pub(crate) fn conduct_of(&self, gateway: &GatewayId, topology: &Topology) -> Conduct {
+    pub(crate) fn conduct_of(&self, gateway: &GatewayId, topology: &Topology) -> SpokeConduct {
         let takes_dials = topology.presence.as_ref().is_none_or(|presence| presence.reach.is_all());
         if topology.spoke {
-            return Conduct::Agrees;
+            return SpokeConduct::Agrees;
         }
         let Some(peer) = self.view.peers.get(gateway) else {
-            return Conduct::Unknown;
+            return SpokeConduct::Unknown;
         };
         let listed = self.rules.region_list().member(peer.region());
         let listed = listed.and_then(|region| region.gateways.get(gateway));
         let has_address = listed.is_some_and(|listed| listed.address.is_some())
             || self.members.dialer().answered_seeds().any(|seed| seed == gateway);
         if self.view.adverts.sharing().is_our_spoke(peer) {
-            Conduct::Agrees
+            SpokeConduct::Agrees
         } else if has_address && takes_dials && peer.is_synchronised() {
-            Conduct::ConfiguredPeer
+            SpokeConduct::ConfiguredPeer
         } else {
-            Conduct::Peer
+            SpokeConduct::Peer
         }
     }
 }

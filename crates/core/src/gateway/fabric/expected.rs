@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use crate::{
     Absence, Control, EXPECTED_MAX, ExpectedRegion, Gateway, GatewayId, LinkId, RegionId, Spokes,
-    fabric::roster::Expected, gateway::fabric::links::send,
+    fabric::roster::RosterEntry, gateway::fabric::links::send,
 };
 
 /// Limit on the entries of each list that is kept for a region.
@@ -150,7 +150,7 @@ impl Gateway {
 
     /// Keeps what the gateways of a region advertise, unless all of them leave.
     pub(crate) fn note_adverts_of(&mut self, gateway: &GatewayId, region: &RegionId) {
-        let (database, mut new) = (self.adverts.database(), Expected::default());
+        let (database, mut new) = (self.adverts.database(), RosterEntry::default());
         for gateway in database.gateways_of(region) {
             if let Some(((_, topology), offer)) =
                 database.topology(gateway).zip(database.offer(gateway))

@@ -48,7 +48,7 @@ const IDENTITIES_MAX: usize = 256;
 
 /// A request, with the decision about which regions get it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Decided<'a> {
+pub(crate) struct DecidedRequest<'a> {
     pub(crate) request: &'a IncomingRequest,
     pub(crate) facts: &'a RequestFacts,
     pub(crate) decision: &'a Decision,
@@ -57,7 +57,7 @@ pub(crate) struct Decided<'a> {
 
 /// The second attempts for one request that has several nodes, grouped by region so that they can
 /// share frames.
-struct Gathered {
+struct FallbackBatch {
     request: Arc<KeptRequest>,
     since: Duration,
     identities: BTreeMap<RegionId, Vec<String>>,
@@ -67,8 +67,8 @@ impl Gateway {
     /// Keeps a copy of a request if its decision relies on hints that may be wrong. Returns the
     /// copy's id, which the caller must pass on to the request's frames, so that their receipts can
     /// be matched with it.
-    pub(crate) fn keep_fallback(&mut self, decided: Decided<'_>) -> Option<CopyId> {
-        let Decided { request, decision, .. } = decided;
+    pub(crate) fn keep_fallback(&mut self, decided: DecidedRequest<'_>) -> Option<CopyId> {
+        let DecidedRequest { request, decision, .. } = decided;
         let left_out = left_out(&decision.candidates);
         // A rule's refusal is not reported while the node seems to be in our own region, where the
         // request needs no gateway. It must be reported if the node turns out not to be here.
@@ -92,7 +92,7 @@ impl Gateway {
         let first = if decision.accepted().next().is_none() {
             FirstAttempt::StayedLocal(refusal)
         } else {
-            FirstAttempt::Sent(reached(&request.target, &decision.candidates))
+            FirstAttempt::Sent(published_regions(&request.target, &decision.candidates))
         };
         let (target, since) = (request.target.clone(), self.now.mono);
         let request = self.ledger.fallbacks().kept_request(decided);
@@ -106,7 +106,7 @@ impl Gateway {
 
     /// Makes the second attempt for all requests whose target was not where hints expected it.
     pub(crate) fn send_fallbacks(&mut self) {
-        let mut gathered: Option<Gathered> = None;
+        let mut batch: Option<FallbackBatch> = None;
         for fallback in self.ledger.take_ready_fallbacks() {
             let decision = self.decider().reconsider(&fallback);
             self.record_reconsidered(&fallback, &decision);
@@ -114,11 +114,12 @@ impl Gateway {
                 self.try_next_service(fallback, &decision);
                 continue;
             };
-            let is_other = |open: &mut Gathered| !Arc::ptr_eq(&open.request, &fallback.request);
-            if let Some(other) = gathered.take_if(is_other) {
-                self.send_gathered(other);
+            let is_other =
+                |open: &mut FallbackBatch| !Arc::ptr_eq(&open.request, &fallback.request);
+            if let Some(other) = batch.take_if(is_other) {
+                self.send_fallback_batch(other);
             }
-            let open = gathered.get_or_insert_with(|| Gathered {
+            let open = batch.get_or_insert_with(|| FallbackBatch {
                 request: Arc::clone(&fallback.request),
                 since: fallback.since,
                 identities: BTreeMap::new(),
@@ -128,8 +129,8 @@ impl Gateway {
                 open.identities.entry(region.clone()).or_default().push(node.to_owned());
             }
         }
-        if let Some(last) = gathered {
-            self.send_gathered(last);
+        if let Some(last) = batch {
+            self.send_fallback_batch(last);
         }
     }
 
@@ -168,7 +169,7 @@ impl Gateway {
         self.send_request(outgoing, region);
     }
 
-    fn send_gathered(&mut self, Gathered { request, since, identities }: Gathered) {
+    fn send_fallback_batch(&mut self, FallbackBatch { request, since, identities }: FallbackBatch) {
         for (region, identities) in identities {
             for some in identities.chunks(IDENTITIES_MAX) {
                 let target = Target::Directed { identities: some.to_vec() };
@@ -240,7 +241,7 @@ fn is_left_out(candidate: &Candidate) -> bool {
 
 /// Returns the regions in which the first attempt has published the request. There are none for a
 /// service request, because a second attempt means that no service took it.
-fn reached(target: &Target, candidates: &[Candidate]) -> Vec<RegionId> {
+fn published_regions(target: &Target, candidates: &[Candidate]) -> Vec<RegionId> {
     let is_published = !matches!(target, Target::Service { .. });
     let accepted = candidates.iter().filter(|candidate| is_published && candidate.is_accepted());
     accepted.map(|candidate| candidate.region.clone()).collect()

@@ -5,8 +5,8 @@ use std::time::Duration;
 use crate::{
     Connection, DropReason, Epoch, Frame, Gateway, GatewayId, Incarnation, LinkId, Malformed,
     RegionId, Sequenced,
-    delivery::{queued::Queued, session::Arrival},
-    fabric::routes::{Here, Step, next_step},
+    delivery::{queued::Queued, session::FrameCheck},
+    fabric::routes::{FrameStep, StepContext, next_step},
     gateway::{
         message::Traffic,
         parts::{broker::fair_queue::WaitingFrame, ledger::drops::Undelivered, view::FabricView},
@@ -38,9 +38,9 @@ impl Gateway {
         let Some((gateway, peer)) = self.peers.of(link) else { return };
         let half_trip = peer.line().rtt().unwrap_or_default() / 2;
         match peer.on_frame(&arrived, due) {
-            Arrival::Accepted => {}
-            Arrival::Stale => return,
-            Arrival::Breach(breach) => return self.on_breach(link, gateway, breach),
+            FrameCheck::Accepted => {}
+            FrameCheck::Stale => return,
+            FrameCheck::Breach(breach) => return self.on_breach(link, gateway, breach),
         }
         let Sequenced { epoch, weight, frame, .. } = arrived;
         let incarnation = peer.hello().incarnation;
@@ -93,10 +93,10 @@ impl Gateway {
         let visited = end.creator.gateway == self.me.gateway
             || queued.frame.hop.visited.contains(&self.me.gateway);
         let step = if visited {
-            Step::Drop(DropReason::Visited)
+            FrameStep::Drop(DropReason::Visited)
         } else {
             let ruled = ruled.and_then(|()| self.rules.check_halts_of_frame(end));
-            ruled.map_or_else(Step::Drop, |()| self.next_step(&queued.frame))
+            ruled.map_or_else(FrameStep::Drop, |()| self.next_step(&queued.frame))
         };
         self.take_step(step, queued, Some(credit));
     }
@@ -105,36 +105,36 @@ impl Gateway {
     pub(crate) fn forward(&mut self, queued: Queued) {
         let halted = self.rules.check_halts_of_frame(&queued.frame.end);
         let allowed = halted.and_then(|()| self.siblings.check_new_join(&queued, self.view()));
-        let mut step = allowed.map_or_else(Step::Drop, |()| self.next_step(&queued.frame));
+        let mut step = allowed.map_or_else(FrameStep::Drop, |()| self.next_step(&queued.frame));
         let end = &queued.frame.end;
-        if step == Step::Wait
+        if step == FrameStep::Wait
             && let Some(request) = self.traffic.discovery_for_away_site(end, self.view())
         {
             self.counting.on_site_skipped(request, &end.to);
-            step = Step::Drop(DropReason::Away);
+            step = FrameStep::Drop(DropReason::Away);
         }
         self.take_step(step, queued, None);
     }
 
-    fn take_step(&mut self, step: Step, mut queued: Queued, credit: Option<Credit>) {
+    fn take_step(&mut self, step: FrameStep, mut queued: Queued, credit: Option<Credit>) {
         // The hold begins when the route is lost, however long the frame has waited for its turn.
         let hold_from_now =
             || self.now.mono + self.traffic.hold_for(&queued.frame.end.to, self.view());
         queued.held_until =
-            (step == Step::Wait).then(|| queued.held_until.unwrap_or_else(hold_from_now));
+            (step == FrameStep::Wait).then(|| queued.held_until.unwrap_or_else(hold_from_now));
         let lane = match step {
             // Events hold no credit while they wait for our broker.
-            Step::Publish if queued.frame.has_event() => Ok(Some(self.me.gateway.clone())),
-            Step::Publish => {
+            FrameStep::Publish if queued.frame.has_event() => Ok(Some(self.me.gateway.clone())),
+            FrameStep::Publish => {
                 self.broker.queue_frame(WaitingFrame { queued, credit });
                 return;
             }
-            Step::Hop(peer) => Ok(Some(peer)),
-            Step::Wait if credit.is_some() && !self.traffic.may_wait(&queued, self.view()) => {
+            FrameStep::Hop(peer) => Ok(Some(peer)),
+            FrameStep::Wait if credit.is_some() && !self.traffic.may_wait(&queued, self.view()) => {
                 Err(DropReason::NoRoute)
             }
-            Step::Wait => Ok(None),
-            Step::Drop(reason) => Err(reason),
+            FrameStep::Wait => Ok(None),
+            FrameStep::Drop(reason) => Err(reason),
         };
         if let Some(credit) = credit {
             self.peers.release(&credit, &self.config, self.now.mono);
@@ -149,16 +149,16 @@ impl Gateway {
     }
 
     /// Returns where a frame goes next. All routing decisions of the gateway are made here.
-    pub(crate) fn next_step(&mut self, frame: &Frame) -> Step {
+    pub(crate) fn next_step(&mut self, frame: &Frame) -> FrameStep {
         let (me, end) = (&self.me, &frame.end);
         if self.rules.start().is_waiting() && matches!(end.body, crate::Body::Request(_)) {
-            return Step::Wait;
+            return FrameStep::Wait;
         }
         let other = |gateway: &&GatewayId| {
             **gateway != me.gateway && self.adverts.database().is_usable(gateway, end)
         };
         let prefer = end.prefer.as_ref().filter(other);
-        let here = Here {
+        let here = StepContext {
             publishes: end.to == me.region
                 && self.broker.is_up()
                 && !self.broker.is_bystander(self.view(), &self.rules),
@@ -167,10 +167,11 @@ impl Gateway {
             table: self.fabric.routes.table(&me.gateway, &end.creator.region),
         };
         match next_step(frame, &here) {
-            Step::Publish => {
-                self.rules.sibling_to_vouch(frame, self.view()).map_or(Step::Publish, Step::Hop)
-            }
-            step @ (Step::Hop(_) | Step::Wait | Step::Drop(_)) => step,
+            FrameStep::Publish => self
+                .rules
+                .sibling_to_vouch(frame, self.view())
+                .map_or(FrameStep::Publish, FrameStep::Hop),
+            step @ (FrameStep::Hop(_) | FrameStep::Wait | FrameStep::Drop(_)) => step,
         }
     }
 

@@ -15,7 +15,7 @@ use crate::{
         message::{
             create::flow_of,
             decide::DecisionInput,
-            fallback::Decided,
+            fallback::DecidedRequest,
             read::{IncomingRequest, MessageRejection, Reader, SignedRequest},
         },
         parts::rules::{
@@ -164,7 +164,8 @@ impl Gateway {
         let outcome = MessageOutcome::Decided { head, message, candidates: &decision.candidates };
         let record = self.ledger.record(head.id.as_str(), outcome, self.now);
         self.rules.count_exports(&facts, head, decision.judged(), 1);
-        let decided = Decided { request: &request, facts: &facts, decision: &decision, record };
+        let decided =
+            DecidedRequest { request: &request, facts: &facts, decision: &decision, record };
         let is_forwarded = arrived.purpose != Purpose::Observe;
         let kept = is_forwarded.then(|| self.keep_fallback(decided)).flatten();
         if let Some(reason) = decision.rejection() {

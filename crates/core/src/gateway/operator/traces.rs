@@ -9,7 +9,7 @@ use crate::{
     Action, BarrierId, Body, Control, Creator, DropReason, EndToEnd, Frame, Gateway, GatewayId,
     Hop, LinkOrder, Now, PROBE_HOPS_MAX, Priority, Probe, ProbeEnd, ProbeHop, QuestionKey,
     RegionId, ReplyBody, UnitId,
-    fabric::routes::Step,
+    fabric::routes::FrameStep,
     gateway::{fabric::links::send, message::create::flow_of, operator::probes::NewTrace},
 };
 
@@ -72,17 +72,19 @@ impl Gateway {
         let gateways = probe.hops.len();
         let step = match self.rules.check_passage(&probe, self.view()) {
             Ok(()) => self.next_step(&outward(&probe, &self.me.gateway)),
-            Err(reason) => Step::Drop(reason),
+            Err(reason) => FrameStep::Drop(reason),
         };
         match step {
-            Step::Hop(_) if gateways >= usize::from(probe.turn) => {
+            FrameStep::Hop(_) if gateways >= usize::from(probe.turn) => {
                 self.turn(probe, ProbeEnd::Turned, came);
             }
-            Step::Hop(peer) => self.hop(&mut probe, peer, came),
-            Step::Publish if self.probes.has_room() => self.probes.wait_for_broker(probe, came),
-            Step::Publish => self.turn(probe, ProbeEnd::Arrived, came),
-            Step::Wait => self.turn(probe, ProbeEnd::NoWay, came),
-            Step::Drop(reason) => self.turn(probe, ProbeEnd::Dropped(reason), came),
+            FrameStep::Hop(peer) => self.hop(&mut probe, peer, came),
+            FrameStep::Publish if self.probes.has_room() => {
+                self.probes.wait_for_broker(probe, came)
+            }
+            FrameStep::Publish => self.turn(probe, ProbeEnd::Arrived, came),
+            FrameStep::Wait => self.turn(probe, ProbeEnd::NoWay, came),
+            FrameStep::Drop(reason) => self.turn(probe, ProbeEnd::Dropped(reason), came),
         }
     }
 
@@ -101,11 +103,11 @@ impl Gateway {
         let creator = self.peers.get(&probe.creator);
         let linked = creator.is_some_and(|peer| peer.takes_frames() && !peer.is_suspect());
         let step = if linked {
-            Step::Hop(probe.creator.clone())
+            FrameStep::Hop(probe.creator.clone())
         } else {
             self.next_step(&homeward(&probe, &self.me.gateway))
         };
-        if let Step::Hop(peer) = step {
+        if let FrameStep::Hop(peer) = step {
             self.hop(&mut probe, peer, came);
         } // else: the trace ends with its timeout.
     }

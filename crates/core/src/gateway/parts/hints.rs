@@ -15,7 +15,8 @@ use crate::{
     Action, AdvertContent, CollectiveHints, Config, GatewayId, GatewayState, Hints, IdentityHash,
     InterestRead, Now,
     fabric::hints::{
-        Advertised, DuplicateFinder, GatewayHints, HintStore, Layout, Local, NodeCounts, Settling,
+        Advertised, DuplicateFinder, GatewayHints, HintStore, IdentityCounts, Layout, LocalHints,
+        SettlingSchedule,
     },
     gateway::parts::{broker::Broker, nodes::KnownNodes, view::FabricView},
 };
@@ -41,12 +42,12 @@ const READING_MAX: Duration = Duration::from_secs(300);
 /// The nodes and services of our region, and the state of the hints that advertise them.
 #[derive(Debug)]
 pub(crate) struct Hinting {
-    local: Local,
+    local: LocalHints,
     lookups: Lookups,
     audience: Audience,
     /// Identities that other regions have too.
     duplicates: DuplicateFinder,
-    settling: Settling,
+    settling: SettlingSchedule,
     /// When the current reading began.
     reading: Option<Now>,
     /// True if the configuration has changed since the current reading began.
@@ -74,11 +75,11 @@ impl Hinting {
     pub(crate) fn new(config: &Config, now: Duration) -> Self {
         let hints = &config.hints;
         Self {
-            local: Local::new(&config.export, &hints.identities, hints.poll),
+            local: LocalHints::new(&config.export, &hints.identities, hints.poll),
             lookups: Lookups::default(),
             audience: Audience::default(),
             duplicates: DuplicateFinder::default(),
-            settling: Settling::new(hints.poll),
+            settling: SettlingSchedule::new(hints.poll),
             reading: None,
             outdated: false,
             next_read: None,
@@ -166,7 +167,7 @@ impl Hinting {
             self.settling.on_connected(now.mono);
         } else {
             // Startup events are missed from here on.
-            self.local.doubt();
+            self.local.mark_incomplete();
             self.audience.on_broker_down();
         }
         self.touch(now);
@@ -238,7 +239,7 @@ impl Hinting {
         self.local.on_read(reading, began);
         let Self { local, settling, .. } = self;
         if let Some(((before, seen), (after, _))) = counts.zip(local.counts()) {
-            settling.on_counted(NodeCounts { before, seen, after }, now.mono);
+            settling.on_counted(IdentityCounts { before, seen, after }, now.mono);
         }
         settling.on_read(began.mono);
         let poll = config.hints.poll;
@@ -302,7 +303,7 @@ impl Hinting {
 
     /// Handles a sign that the last reading no longer shows our region's nodes and services.
     pub(crate) fn on_outdated_reading(&mut self, now: Now) {
-        if self.reads && self.settling.may_hasten(now.mono) {
+        if self.reads && self.settling.may_read_early(now.mono) {
             self.hasten_reading(now);
         }
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Content, Description, Digest, RegionState, RegionStatus, Revoked, SignedEntry, Signers,
-    record::{Reading, Record},
+    record::{EvaluatedRecord, RegionRecord},
     room::weight,
     signers::missing,
 };
@@ -24,7 +24,7 @@ use crate::model::{hash::fnv1a_of, id::RegionId};
 pub struct RegionList {
     pub(super) fabric: RegionId,
     pub(super) signers: Vec<Signers>,
-    pub(super) records: BTreeMap<RegionId, Record>,
+    pub(super) records: BTreeMap<RegionId, RegionRecord>,
 }
 
 /// The origin of new entries. It decides what happens to those that too few of the configured keys
@@ -108,9 +108,9 @@ impl RegionList {
 
     fn merge_shared(&mut self, mut entries: Vec<Arc<SignedEntry>>, source: Source) -> Merged {
         let mut used = self.weight(self.entries(), source);
-        let mut before: BTreeMap<RegionId, Option<Record>> = BTreeMap::new();
+        let mut before: BTreeMap<RegionId, Option<RegionRecord>> = BTreeMap::new();
         let mut refused = Vec::new();
-        entries.sort_by_cached_key(|offered| self.turn_of(offered));
+        entries.sort_by_cached_key(|offered| self.merge_priority(offered));
         for offered in entries {
             let region = offered.entry.region.clone();
             let known = self.records.get(&region);
@@ -143,7 +143,7 @@ impl RegionList {
 
     /// Returns all entries, by region.
     pub fn entries(&self) -> impl Iterator<Item = &SignedEntry> {
-        self.records.values().flat_map(Record::entries)
+        self.records.values().flat_map(RegionRecord::entries)
     }
 
     /// Returns the regions that have an entry.
@@ -154,20 +154,20 @@ impl RegionList {
     /// Returns the description of a region that is a member.
     #[must_use]
     pub fn member(&self, region: &RegionId) -> Option<&Description> {
-        let (state, decider) = self.read(region)?.state();
+        let (state, decider) = self.evaluate(region)?.state();
         decider.filter(|_| state == RegionState::Member)?.entry.content.description()
     }
 
     /// Returns the latest description of a region, even if it is removed or has lapsed.
     #[must_use]
     pub fn description(&self, region: &RegionId) -> Option<&Description> {
-        self.read(region)?.state().1?.entry.content.description()
+        self.evaluate(region)?.state().1?.entry.content.description()
     }
 
     /// Returns true if a removal of the region is in force.
     #[must_use]
     pub fn is_removed(&self, region: &RegionId) -> bool {
-        self.read(region).is_some_and(|reading| reading.removal().is_some())
+        self.evaluate(region).is_some_and(|evaluated| evaluated.removal().is_some())
     }
 
     /// Returns the removals and revocations of a region that are in force.
@@ -175,7 +175,7 @@ impl RegionList {
         &'a self,
         region: &RegionId,
     ) -> impl Iterator<Item = &'a SignedEntry> + use<'a> {
-        self.read(region).into_iter().flat_map(Reading::restrictions)
+        self.evaluate(region).into_iter().flat_map(EvaluatedRecord::restrictions)
     }
 
     /// Returns the revocations of a region that are in force.
@@ -198,7 +198,7 @@ impl RegionList {
     /// Returns the admission or removal that decides the state of a region.
     #[must_use]
     pub fn decider(&self, region: &RegionId) -> Option<&SignedEntry> {
-        self.read(region)?.state().1
+        self.evaluate(region)?.state().1
     }
 
     /// Returns true if the list has an entry, or a later one that replaces, merges or lifts it.
@@ -206,7 +206,7 @@ impl RegionList {
     pub fn knows(&self, signed: &SignedEntry) -> bool {
         let SignedEntry { id, entry, .. } = signed;
         self.records.get(&entry.region).is_some_and(|record| {
-            let admission = record.read(&self.signers).admission;
+            let admission = record.evaluate(&self.signers).admission;
             record.contains(id)
                 || record.has_absorbed(signed)
                 || (matches!(entry.content, Content::Member(_)) && record.is_replaced(id))
@@ -238,7 +238,7 @@ impl RegionList {
     /// Returns the result of a region's entries, or `None` if it has none.
     #[must_use]
     pub fn status(&self, region: &RegionId) -> Option<RegionStatus> {
-        Some(self.read(region)?.status(region))
+        Some(self.evaluate(region)?.status(region))
     }
 
     /// Returns the status of every region.
@@ -260,17 +260,19 @@ impl RegionList {
     /// Returns the entries of a region that peers get.
     #[must_use]
     pub fn shared(&self, region: &RegionId) -> Vec<Arc<SignedEntry>> {
-        self.read(region).into_iter().flat_map(Reading::shared).cloned().collect()
+        self.evaluate(region).into_iter().flat_map(EvaluatedRecord::shared).cloned().collect()
     }
 
     /// Returns a checksum of the entries that [`Self::shared`] returns and of their signers' keys,
     /// or `None` if there are none.
     pub(crate) fn checksum(&self, region: &RegionId) -> Option<u64> {
-        self.read(region).filter(|reading| reading.shared().next().is_some()).map(Reading::checksum)
+        self.evaluate(region)
+            .filter(|evaluated| evaluated.shared().next().is_some())
+            .map(EvaluatedRecord::checksum)
     }
 
-    pub(super) fn read(&self, region: &RegionId) -> Option<Reading<'_>> {
-        Some(self.records.get(region)?.read(&self.signers))
+    pub(super) fn evaluate(&self, region: &RegionId) -> Option<EvaluatedRecord<'_>> {
+        Some(self.records.get(region)?.evaluate(&self.signers))
     }
 
     /// Checks whether a new entry is accepted. `used` is the number of bytes that the list already

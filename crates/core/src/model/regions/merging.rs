@@ -16,7 +16,7 @@ const HEAD_BYTES: usize = 1 << 10;
 
 /// The revocations that one merger would absorb.
 #[derive(Default)]
-struct Batch<'a> {
+struct MergerPlan<'a> {
     entries: Vec<&'a SignedEntry>,
     /// An upper bound for the bytes that they would take in the merger.
     bytes: usize,
@@ -52,12 +52,12 @@ impl RegionList {
 
     /// Returns the bytes that mergers can free at least.
     pub(super) fn mergeable(&self, region: &RegionId) -> usize {
-        self.batches(region).iter().map(Batch::freed).sum()
+        self.batches(region).iter().map(MergerPlan::freed).sum()
     }
 
     /// Returns all possible mergers, the oldest entries first. Those of CRLs come before those of
     /// single certificates, which lose their notes. Revocations of gateways are never merged.
-    fn batches(&self, region: &RegionId) -> Vec<Batch<'_>> {
+    fn batches(&self, region: &RegionId) -> Vec<MergerPlan<'_>> {
         // The operator will sign the merger. It must not include revocations that only a withdrawn
         // key has signed, because a thief may have made them.
         let mut small: Vec<_> = self
@@ -72,7 +72,7 @@ impl RegionList {
             small.into_iter().partition(|(_, revoked)| revoked.keys.is_empty());
         let mut batches = Vec::new();
         for kind in [of_crls, of_keys] {
-            let mut batch = Batch::default();
+            let mut batch = MergerPlan::default();
             for (signed, revoked) in kind {
                 let bytes = merged_bytes(revoked);
                 if batch.entries.len() == NAMED_MAX
@@ -90,7 +90,7 @@ impl RegionList {
     }
 }
 
-impl Batch<'_> {
+impl MergerPlan<'_> {
     /// Returns the bytes that the merger frees at least.
     fn freed(&self) -> usize {
         (self.entries.len() * WEIGHT_MIN).saturating_sub(WEIGHT_MIN.max(HEAD_BYTES + self.bytes))

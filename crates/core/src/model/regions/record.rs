@@ -20,12 +20,12 @@ const KEPT_MAX: usize = 4;
 /// The entries of one region. Limits: [`KEPT_MAX`] admissions and removals; the list limits the
 /// revocations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Record(BTreeMap<Digest, Arc<SignedEntry>>);
+pub(super) struct RegionRecord(BTreeMap<Digest, Arc<SignedEntry>>);
 
 /// A region's entries, evaluated with the keys that one gateway accepts.
 #[derive(Clone, Copy)]
-pub(super) struct Reading<'a> {
-    record: &'a Record,
+pub(super) struct EvaluatedRecord<'a> {
+    record: &'a RegionRecord,
     signers: &'a [Signers],
     /// The admission that counts unless the region is removed.
     pub(super) admission: Option<&'a SignedEntry>,
@@ -65,7 +65,7 @@ pub struct RegionStatus {
     pub unsigned: Vec<Digest>,
 }
 
-impl Record {
+impl RegionRecord {
     pub(super) fn entries(&self) -> impl Iterator<Item = &SignedEntry> + Clone {
         self.0.values().map(|signed| &**signed)
     }
@@ -87,9 +87,13 @@ impl Record {
     }
 
     /// Finds the admission that counts at a gateway with these signers.
-    pub(super) fn read<'a>(&'a self, signers: &'a [Signers]) -> Reading<'a> {
-        let counting = self.heads().filter(|head| have_signed(signers, head));
-        Reading { record: self, signers, admission: counting.max_by_key(|head| rank(head)) }
+    pub(super) fn evaluate<'a>(&'a self, signers: &'a [Signers]) -> EvaluatedRecord<'a> {
+        let counting = self.latest_admissions().filter(|head| have_signed(signers, head));
+        EvaluatedRecord {
+            record: self,
+            signers,
+            admission: counting.max_by_key(|head| precedence(head)),
+        }
     }
 
     /// Adds an entry, or its signatures if it is known.
@@ -118,17 +122,21 @@ impl Record {
     /// [`KEPT_MAX`].
     pub(super) fn prune(&mut self, signers: &[Signers]) {
         let admissions = self.entries().filter(|old| old.is_admission());
-        let needless = admissions.filter(|old| self.entries().any(|new| covers(new, old)));
+        let needless = admissions.filter(|old| self.entries().any(|new| makes_redundant(new, old)));
         for id in needless.map(|old| old.id).collect::<Vec<_>>() {
             self.0.remove(&id);
         }
-        let reading = self.read(signers);
+        let evaluated = self.evaluate(signers);
         let mut admissions: Vec<_> = self.entries().filter(|it| it.is_admission()).collect();
         admissions.sort_by_key(|signed| {
-            Reverse((!self.is_replaced(&signed.id), have_signed(signers, signed), rank(signed)))
+            Reverse((
+                !self.is_replaced(&signed.id),
+                have_signed(signers, signed),
+                precedence(signed),
+            ))
         });
         let mut removals: Vec<_> = self.entries().filter(|it| it.is_removal()).collect();
-        removals.sort_by_key(|signed| Reverse((!reading.is_lifted(signed), rank(signed))));
+        removals.sort_by_key(|signed| Reverse((!evaluated.is_lifted(signed), precedence(signed))));
         let excess = admissions.iter().skip(KEPT_MAX).chain(removals.iter().skip(KEPT_MAX));
         for id in excess.map(|signed| signed.id).collect::<Vec<_>>() {
             self.0.remove(&id);
@@ -137,15 +145,17 @@ impl Record {
 
     /// Returns the admissions that no entry replaces. There are several if operators made changes
     /// without knowing of each other's.
-    fn heads(&self) -> impl Iterator<Item = &SignedEntry> {
+    fn latest_admissions(&self) -> impl Iterator<Item = &SignedEntry> {
         self.entries().filter(|signed| signed.is_admission() && !self.is_replaced(&signed.id))
     }
 }
 
-impl<'a> Reading<'a> {
+impl<'a> EvaluatedRecord<'a> {
     /// Returns the removal in force.
     pub(super) fn removal(self) -> Option<&'a SignedEntry> {
-        self.restrictions().filter(|signed| signed.is_removal()).max_by_key(|signed| rank(signed))
+        self.restrictions()
+            .filter(|signed| signed.is_removal())
+            .max_by_key(|signed| precedence(signed))
     }
 
     /// Returns the removals and revocations in force.
@@ -155,7 +165,7 @@ impl<'a> Reading<'a> {
 
     /// Returns the region's state, and the entry that decides it.
     pub(super) fn state(self) -> (RegionState, Option<&'a SignedEntry>) {
-        let lapsed = || self.record.heads().max_by_key(|head| rank(head));
+        let lapsed = || self.record.latest_admissions().max_by_key(|head| precedence(head));
         match (self.removal(), self.admission) {
             (Some(removal), _) => (RegionState::Removed, Some(removal)),
             (None, Some(admission)) => (RegionState::Member, Some(admission)),
@@ -180,7 +190,12 @@ impl<'a> Reading<'a> {
             state,
             version: decider.map_or(0, |signed| signed.entry.version),
             entry,
-            conflicts: self.record.heads().filter(has_lost).map(|head| head.id).collect(),
+            conflicts: self
+                .record
+                .latest_admissions()
+                .filter(has_lost)
+                .map(|head| head.id)
+                .collect(),
             revocations: revocations().map(|signed| signed.id).collect(),
             unsigned: unsigned.map(|signed| signed.id).collect(),
         }
@@ -212,7 +227,7 @@ impl<'a> Reading<'a> {
 
 /// Returns a key that decides between entries which do not name each other: the highest wins. The
 /// digest breaks ties, so that all gateways choose the same entry.
-pub(super) fn rank(signed: &SignedEntry) -> (u64, Digest) {
+pub(super) fn precedence(signed: &SignedEntry) -> (u64, Digest) {
     (signed.entry.version, signed.id)
 }
 
@@ -229,7 +244,7 @@ fn is_beyond_history(old: &SignedEntry, new: &SignedEntry) -> bool {
 /// Returns true if `new` replaces the admission `old`, and also every admission that `old`
 /// replaced. Only then can `old` be forgotten. Otherwise, a signer could erase a region's history,
 /// and earlier admissions could be replayed.
-fn covers(new: &SignedEntry, old: &SignedEntry) -> bool {
+fn makes_redundant(new: &SignedEntry, old: &SignedEntry) -> bool {
     let named = |id: &Digest| new.replaced().contains(id);
     named(&old.id) && new.entry.version >= old.entry.version && old.entry.replaces.iter().all(named)
 }

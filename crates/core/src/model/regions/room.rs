@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{RegionList, SignedEntry, Source, record::Record, signers::have_signed};
+use super::{RegionList, SignedEntry, Source, record::RegionRecord, signers::have_signed};
 use crate::model::id::RegionId;
 
 /// Limit on all entries, in bytes.
@@ -44,7 +44,7 @@ impl Room {
 /// fit into another's, where they may all arrive at once. So those that free space come first, and
 /// those that may use a reserve come last.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Turn {
+pub(super) enum MergePriority {
     /// An admission or a removal. An admission may free space by lifting revocations.
     Decision,
     /// A merger that is smaller than the stored revocations that it absorbs.
@@ -63,13 +63,13 @@ impl RegionList {
         Room { used: percent(used), merged: percent(used.saturating_sub(self.mergeable(region))) }
     }
 
-    pub(super) fn turn_of(&self, offered: &SignedEntry) -> Turn {
+    pub(super) fn merge_priority(&self, offered: &SignedEntry) -> MergePriority {
         if !offered.is_revocation() {
-            Turn::Decision
+            MergePriority::Decision
         } else if self.frees_room(offered, Source::Trusted) {
-            Turn::FreesRoom
+            MergePriority::FreesRoom
         } else {
-            Turn::TakesRoom { reserve: reserve(offered), is_single: !offered.is_merger() }
+            MergePriority::TakesRoom { reserve: reserve(offered), is_single: !offered.is_merger() }
         }
     }
 
@@ -104,10 +104,11 @@ impl RegionList {
     /// Returns the bytes of the lifted entries. [`WEIGHT_MIN`] does not apply to them, because an
     /// admission can lift only a limited number.
     fn lifted_weight(&self, region: &RegionId) -> usize {
-        let Some(admission) = self.read(region).and_then(|reading| reading.admission) else {
+        let Some(admission) = self.evaluate(region).and_then(|evaluated| evaluated.admission)
+        else {
             return 0;
         };
-        let held = self.records.get(region).into_iter().flat_map(Record::entries);
+        let held = self.records.get(region).into_iter().flat_map(RegionRecord::entries);
         let lifted = held.filter(|held| {
             admission.entry.lifts.contains(&held.id) && have_signed(&self.signers, held)
         });

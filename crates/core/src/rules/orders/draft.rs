@@ -8,8 +8,8 @@ use std::{
 };
 
 use super::{
-    following::Following,
-    matter::{Matter, kept, named},
+    following::FollowRules,
+    matter::{TargetOrders, kept_until, named},
 };
 use crate::model::order::{
     AHEAD_MAX, EndedOrders, FOREVER, LIFT_KEPT, ORDER_LASTS_MAX, ORDERS_NAMED_MAX, Order,
@@ -19,29 +19,30 @@ use crate::model::order::{
 /// The importance of naming an order in a new one. If there are more than [`ORDERS_NAMED_MAX`]
 /// candidates, the least important are left out, the oldest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Need {
+enum NamingPriority {
     /// A later order of the same region has already ended it.
     Withdrawn,
     /// This gateway does not have the order, but another gateway may.
     Unknown,
     /// This gateway has the order.
-    Held,
+    Stored,
     /// The order is in force at this gateway.
     Active,
 }
 
-impl Matter {
+impl TargetOrders {
     /// Returns the order for an operator's command. It takes effect whatever dates the known orders
     /// have, because it names those that it ends.
     pub(super) fn draft(
         &self,
         given: OrderGiven,
-        following: Following<'_>,
+        following: FollowRules<'_>,
         unix: Duration,
     ) -> Order {
         let ends = self.ended_by(&given, following, unix);
         let OrderGiven { stop, is_stop, by, reason, lasts, .. } = given;
-        let until = if is_stop { end_of(lasts, unix) } else { ends.kept.max(end_of(None, unix)) };
+        let until =
+            if is_stop { expiry_of(lasts, unix) } else { ends.kept.max(expiry_of(None, unix)) };
         let mut order = Order { stop, is_stop, by, reason, made: unix, until, ends: None };
         // Dates still decide against orders that release 0.2.0 has stored, so the new order is
         // dated after the known ones. That release compares whole seconds if an order never
@@ -69,16 +70,19 @@ impl Matter {
     fn ended_by(
         &self,
         given: &OrderGiven,
-        following: Following<'_>,
+        following: FollowRules<'_>,
         unix: Duration,
     ) -> EndedOrders {
         let mut needs = BTreeMap::new();
-        let mut kept_until = Duration::ZERO;
+        let mut keep_until = Duration::ZERO;
         for entry in self.entries().filter(|entry| self.is_ended_by(entry, given, following, unix))
         {
             let is_ours = entry.region == *following.ours;
-            let need =
-                if self.is_active(entry, following, unix) { Need::Active } else { Need::Held };
+            let need = if self.is_active(entry, following, unix) {
+                NamingPriority::Active
+            } else {
+                NamingPriority::Stored
+            };
             let known = needs.entry(entry.id()).or_insert(need);
             *known = need.max(*known);
             // Repeat the names in our earlier orders, so that the new order supersedes them.
@@ -86,20 +90,20 @@ impl Matter {
                 for id in named(entry) {
                     needs.entry(id.clone()).or_insert_with(|| self.need_of_inherited(id));
                 }
-                kept_until = kept_until.max(kept(entry));
+                keep_until = keep_until.max(kept_until(entry));
             }
             // Another region's halt stays in force wherever our region is not followed, and can
             // come back from there at any time. So our lift must be kept for as long as that halt
             // lasts.
             let limit = if is_ours { unix.saturating_add(LIFT_KEPT) } else { FOREVER };
             if entry.order.is_stop {
-                kept_until = kept_until.max(limit.min(entry.order.until));
+                keep_until = keep_until.max(limit.min(entry.order.until));
             }
         }
         let mut needs: Vec<_> = needs.into_iter().collect();
         needs.sort_by_key(|(id, need)| Reverse((*need, id.made)));
         let orders = needs.into_iter().map(|(id, _)| id).take(ORDERS_NAMED_MAX).collect();
-        EndedOrders { orders, kept: kept_until }
+        EndedOrders { orders, kept: keep_until }
     }
 
     /// Returns true if the order for this command should name a stored order as ended.
@@ -107,12 +111,12 @@ impl Matter {
         &self,
         entry: &OrderEntry,
         given: &OrderGiven,
-        following: Following<'_>,
+        following: FollowRules<'_>,
         unix: Duration,
     ) -> bool {
         let order = &entry.order;
         if entry.region == *following.ours {
-            !(spares(given, order, unix) && self.could_hold(entry, unix))
+            !(keeps_longer_halt(given, order, unix) && self.may_apply(entry, unix))
         } else if given.is_stop {
             // A halt leaves the orders of other regions alone, with one exception: a lift of
             // release 0.2.0 that is dated in the future would end the new halt.
@@ -127,26 +131,28 @@ impl Matter {
     }
 
     /// Returns the importance of repeating a name from an earlier order of our region.
-    fn need_of_inherited(&self, id: &OrderId) -> Need {
+    fn need_of_inherited(&self, id: &OrderId) -> NamingPriority {
         let mut of_region = self.entries().filter(|entry| entry.region == id.region);
         if of_region.clone().any(|entry| entry.order.made == id.made) {
-            Need::Held
+            NamingPriority::Stored
         } else if of_region.any(|entry| entry.suppliers.is_empty() && entry.order.made > id.made) {
-            Need::Withdrawn
+            NamingPriority::Withdrawn
         } else {
-            Need::Unknown
+            NamingPriority::Unknown
         }
     }
 }
 
 /// Returns true if a new halt must leave an existing halt of our region in force, because the
 /// operator asked not to shorten it and it lasts at least as long.
-pub(super) fn spares(given: &OrderGiven, old: &Order, unix: Duration) -> bool {
-    given.is_stop && given.terms == OrderTerms::NoShorten && old.until >= end_of(given.lasts, unix)
+pub(super) fn keeps_longer_halt(given: &OrderGiven, old: &Order, unix: Duration) -> bool {
+    given.is_stop
+        && given.terms == OrderTerms::NoShorten
+        && old.until >= expiry_of(given.lasts, unix)
 }
 
 /// Returns the time at which an order with this duration expires, if it is given at `unix`.
-fn end_of(lasts: Option<Duration>, unix: Duration) -> Duration {
+fn expiry_of(lasts: Option<Duration>, unix: Duration) -> Duration {
     if lasts == Some(FOREVER) {
         return FOREVER;
     }

@@ -10,13 +10,13 @@ use crate::model::{
 
 /// The settings that decide whose orders count.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Following<'a> {
+pub(super) struct FollowRules<'a> {
     pub(super) ours: &'a RegionId,
     pub(super) policy: &'a Policy,
     pub(super) sites: &'a Sites,
 }
 
-impl Following<'_> {
+impl FollowRules<'_> {
     /// Returns true if an order counts here. An order about links counts at both of its ends, and a
     /// halt counts where its region is followed. A region that supplies an order without a valid
     /// signature may have invented it, so that region must be followed too.

@@ -10,7 +10,7 @@
 
 use std::{cmp::Reverse, time::Duration};
 
-use super::following::Following;
+use super::following::FollowRules;
 use crate::model::{
     hash::fnv1a,
     id::RegionId,
@@ -20,30 +20,30 @@ use crate::model::{
     },
 };
 
-/// Limit on the orders with one target in one [`Account`]. Beyond it, the oldest is removed.
-const OWNED_MAX: usize = 16;
+/// Limit on the orders with one target in one [`OrderQuota`]. Beyond it, the oldest is removed.
+const PER_QUOTA_MAX: usize = 16;
 /// Limit on the replaced halts that an order remembers for display. There is more than one only if
 /// several gateways of a region accepted a halt at the same time.
 const REPLACED_MAX: usize = 4;
 
-/// The orders with one target, the oldest first. Limit: [`OWNED_MAX`] for each quota.
+/// The orders with one target, the oldest first. Limit: [`PER_QUOTA_MAX`] for each quota.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Matter(Vec<Held>);
+pub(super) struct TargetOrders(Vec<StoredOrder>);
 
-/// An order in the store, with the state that [`Matter::review`] last computed for it.
+/// An order in the store, with the state that [`TargetOrders::review`] last computed for it.
 #[derive(Clone, Debug)]
-pub(super) struct Held {
+pub(super) struct StoredOrder {
     pub(super) entry: OrderEntry,
     /// A hash of everything that determines the order's effect, and of the date of its signature.
     pub(super) checksum: u64,
     /// The checksum before its signature was last replaced.
     pub(super) former_checksum: u64,
-    pub(super) state: State,
+    pub(super) state: SharingState,
     /// True if the order stops its target at this gateway.
     pub(super) is_active: bool,
     /// True if this gateway follows the order's region and all its suppliers.
     pub(super) is_followed: bool,
-    /// False until [`Matter::review`] has seen the order. Until then, the fields above are
+    /// False until [`TargetOrders::review`] has seen the order. Until then, the fields above are
     /// estimates.
     pub(super) is_reviewed: bool,
 }
@@ -54,15 +54,15 @@ pub(super) struct Held {
 /// that a flood of the latter cannot evict the former. For the same reason, followed orders are
 /// separate from those that this gateway does not follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Account<'a> {
+pub(super) struct OrderQuota<'a> {
     /// The last supplier of the orders or, if they have none, the region that gave them.
     pub(super) region: &'a RegionId,
     is_supplied: bool,
     is_followed: bool,
 }
 
-impl Held {
-    pub(super) fn new(entry: OrderEntry, state: State, is_followed: bool) -> Self {
+impl StoredOrder {
+    pub(super) fn new(entry: OrderEntry, state: SharingState, is_followed: bool) -> Self {
         let checksum = checksum(&entry);
         let is_active = is_followed && entry.order.is_stop;
         Self {
@@ -93,9 +93,9 @@ impl Held {
         self.former_checksum = if is_later { before } else { self.checksum };
     }
 
-    pub(super) fn account(&self) -> Account<'_> {
+    pub(super) fn quota(&self) -> OrderQuota<'_> {
         let supplier = self.entry.suppliers.last();
-        Account {
+        OrderQuota {
             region: supplier.unwrap_or(&self.entry.region),
             is_supplied: supplier.is_some(),
             is_followed: self.is_followed,
@@ -105,7 +105,7 @@ impl Held {
 
 /// The state of a stored order, which decides whether peers get it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum SharingState {
     /// Our operator has just given the order. Peers get it once the driver has signed it.
     Unsigned,
     /// Peers get the order.
@@ -118,42 +118,45 @@ pub(super) enum State {
     Expired,
 }
 
-impl Matter {
-    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &Held> + Clone {
+impl TargetOrders {
+    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &StoredOrder> + Clone {
         self.0.iter()
     }
 
     pub(super) fn entries(&self) -> impl DoubleEndedIterator<Item = &OrderEntry> + Clone {
-        self.0.iter().map(|held| &held.entry)
+        self.0.iter().map(|stored| &stored.entry)
     }
 
-    pub(super) fn retain(&mut self, keep: impl FnMut(&Held) -> bool) {
+    pub(super) fn retain(&mut self, keep: impl FnMut(&StoredOrder) -> bool) {
         self.0.retain(keep);
     }
 
     /// Returns true if adding this order would change nothing.
-    pub(super) fn covers(&self, new: &Held) -> bool {
-        let is_known = |held: &&Held| covers(&held.entry, &new.entry);
+    pub(super) fn already_covers(&self, new: &StoredOrder) -> bool {
+        let is_known = |stored: &&StoredOrder| supersedes(&stored.entry, &new.entry);
         // A peer that still shares an outdated halt shows that it has not been lifted. Its copy is
         // therefore news, and makes ours shared again.
-        let is_renewed = |held: &Held| {
-            new.is_followed && held.entry.order == new.entry.order && held.state != State::Shared
+        let is_renewed = |stored: &StoredOrder| {
+            new.is_followed
+                && stored.entry.order == new.entry.order
+                && stored.state != SharingState::Shared
         };
         self.0
             .iter()
             .find(is_known)
-            .is_some_and(|held| held.state == State::Expired || !is_renewed(held))
+            .is_some_and(|stored| stored.state == SharingState::Expired || !is_renewed(stored))
     }
 
     /// Adds an order, and removes those that it supersedes.
-    pub(super) fn add(&mut self, new: &Held) {
-        if let Some(known) = self.0.iter_mut().find(|held| held.is_copy(&new.entry)) {
+    pub(super) fn add(&mut self, new: &StoredOrder) {
+        if let Some(known) = self.0.iter_mut().find(|stored| stored.is_copy(&new.entry)) {
             known.entry.notes.is_given_here |= new.entry.notes.is_given_here;
-            if !covers(&known.entry, &new.entry) {
+            if !supersedes(&known.entry, &new.entry) {
                 known.replace_signature(&new.entry);
             }
         }
-        if let Some(known) = self.0.iter_mut().find(|held| covers(&held.entry, &new.entry)) {
+        if let Some(known) = self.0.iter_mut().find(|stored| supersedes(&stored.entry, &new.entry))
+        {
             if known.entry.order == new.entry.order {
                 known.entry.compared = known.entry.compared.max(new.entry.compared);
                 known.state = new.state;
@@ -166,13 +169,15 @@ impl Matter {
         if added.entry.notes.replaced.is_empty() {
             added.entry.notes.replaced = self.replaced_by(&new.entry);
         }
-        self.0.retain(|held| !covers(&new.entry, &held.entry));
+        self.0.retain(|stored| !supersedes(&new.entry, &stored.entry));
         self.0.push(added);
         self.0.sort_by(|a, b| (a.entry.order.made, &a.entry).cmp(&(b.entry.order.made, &b.entry)));
-        let is_owned = |held: &Held| held.account() == new.account();
-        if self.0.iter().filter(|held| is_owned(held)).count() > OWNED_MAX
-            && let Some(oldest) =
-                self.0.iter().position(|held| is_owned(held) && held.state != State::Unsigned)
+        let is_in_quota = |stored: &StoredOrder| stored.quota() == new.quota();
+        if self.0.iter().filter(|stored| is_in_quota(stored)).count() > PER_QUOTA_MAX
+            && let Some(oldest) = self
+                .0
+                .iter()
+                .position(|stored| is_in_quota(stored) && stored.state != SharingState::Unsigned)
         {
             self.0.remove(oldest);
         }
@@ -180,9 +185,8 @@ impl Matter {
 
     /// Returns the halts that a new order withdraws, so that operators can still see them.
     fn replaced_by(&self, new: &OrderEntry) -> Vec<ReplacedHalt> {
-        let ended = self
-            .entries()
-            .filter(|old| withdraws(new, old) && self.could_hold(old, new.order.made));
+        let ended =
+            self.entries().filter(|old| withdraws(new, old) && self.may_apply(old, new.order.made));
         let replaced = ended.map(|old| ReplacedHalt {
             order: Order { ends: None, ..old.order.clone() },
             lifted_by: old.notes.lifted_by.clone(),
@@ -191,12 +195,12 @@ impl Matter {
     }
 
     /// Returns the lift from another region that ends a halt at this gateway.
-    fn lift_of(&self, halt: &OrderEntry, following: Following<'_>) -> Option<Box<Lift>> {
+    fn lift_of(&self, halt: &OrderEntry, following: FollowRules<'_>) -> Option<Box<Lift>> {
         if !halt.order.is_stop {
             return None;
         }
         let mut lifts =
-            self.entries().filter(|lift| names(lift, halt) && following.may_lift(lift, halt));
+            self.entries().filter(|lift| would_end(lift, halt) && following.may_lift(lift, halt));
         // Later orders of the lifting region also name this halt, but other operators may have
         // given them. So keep the lift that was noted first.
         if let Some(noted) = &halt.notes.lifted_by
@@ -212,7 +216,7 @@ impl Matter {
     /// Stores a renewed signature from our driver. Ignores it if, while the driver was signing, the
     /// order was replaced or a sibling signed it with a later date.
     pub(super) fn renew(&mut self, signed: &OrderEntry, unix: Duration) {
-        if let Some(known) = self.0.iter_mut().find(|held| held.is_copy(signed))
+        if let Some(known) = self.0.iter_mut().find(|stored| stored.is_copy(signed))
             && known.entry.credible_renewal(unix) <= signed.renewed
         {
             known.replace_signature(signed);
@@ -220,31 +224,31 @@ impl Matter {
     }
 
     /// Recomputes the state of each order for this time and these rules.
-    pub(super) fn review(&mut self, following: Following<'_>, unix: Duration) {
-        let results = self.0.iter().map(|Held { entry, state, .. }| {
+    pub(super) fn review(&mut self, following: FollowRules<'_>, unix: Duration) {
+        let results = self.0.iter().map(|StoredOrder { entry, state, .. }| {
             let is_old = entry.compared.is_some_and(|day| day.saturating_add(LIFT_KEPT) < unix);
-            let state = if *state == State::Unsigned {
-                State::Unsigned
+            let state = if *state == SharingState::Unsigned {
+                SharingState::Unsigned
             } else if self.is_expired(entry, unix) {
-                State::Expired
+                SharingState::Expired
             } else if is_old && entry.order.is_stop && entry.order.is_forever() {
-                State::Outdated
+                SharingState::Outdated
             } else {
-                State::Shared
+                SharingState::Shared
             };
             (state, self.is_active(entry, following, unix), self.lift_of(entry, following))
         });
         let results: Vec<_> = results.collect();
-        for (held, result) in self.0.iter_mut().zip(results) {
-            (held.state, held.is_active, held.entry.notes.lifted_by) = result;
-            (held.is_followed, held.is_reviewed) = (following.follows(&held.entry), true);
+        for (stored, result) in self.0.iter_mut().zip(results) {
+            (stored.state, stored.is_active, stored.entry.notes.lifted_by) = result;
+            (stored.is_followed, stored.is_reviewed) = (following.follows(&stored.entry), true);
         }
     }
 
     /// Records that this gateway has missed no lift until this day.
     pub(super) fn note_compared(&mut self, day: Duration) {
-        for held in self.0.iter_mut().filter(|held| held.state == State::Shared) {
-            held.entry.compared = held.entry.compared.max(Some(day));
+        for stored in self.0.iter_mut().filter(|stored| stored.state == SharingState::Shared) {
+            stored.entry.compared = stored.entry.compared.max(Some(day));
         }
     }
 
@@ -252,27 +256,31 @@ impl Matter {
     pub(super) fn is_active(
         &self,
         halt: &OrderEntry,
-        following: Following<'_>,
+        following: FollowRules<'_>,
         unix: Duration,
     ) -> bool {
-        self.could_hold(halt, unix)
+        self.may_apply(halt, unix)
             && following.follows(halt)
-            && !self.entries().any(|lift| names(lift, halt) && following.may_lift(lift, halt))
+            && !self.entries().any(|lift| would_end(lift, halt) && following.may_lift(lift, halt))
     }
 
     /// Returns true if an order is a stop that has neither expired nor been withdrawn. It then
     /// applies wherever it is followed, unless another region's lift counts there.
-    pub(super) fn could_hold(&self, halt: &OrderEntry, unix: Duration) -> bool {
+    pub(super) fn may_apply(&self, halt: &OrderEntry, unix: Duration) -> bool {
         halt.order.is_stop && halt.order.until > unix && !self.is_withdrawn(halt)
     }
 
     /// Returns a key by which orders are evicted, the lowest first. Orders in force here rank
     /// highest, then those that may matter at another gateway, then newer ones.
-    pub(super) fn need(&self, held: &Held, unix: Duration) -> (bool, bool, Duration) {
-        let lifts_other = named(&held.entry).any(|id| id.region != held.entry.region);
-        let could_hold = self.could_hold(&held.entry, unix);
-        let is_needed = held.state != State::Expired && (lifts_other || could_hold);
-        (held.is_active && could_hold, is_needed, held.entry.order.made)
+    pub(super) fn eviction_rank(
+        &self,
+        stored: &StoredOrder,
+        unix: Duration,
+    ) -> (bool, bool, Duration) {
+        let lifts_other = named(&stored.entry).any(|id| id.region != stored.entry.region);
+        let may_apply = self.may_apply(&stored.entry, unix);
+        let is_needed = stored.state != SharingState::Expired && (lifts_other || may_apply);
+        (stored.is_active && may_apply, is_needed, stored.entry.order.made)
     }
 
     /// Returns true if a later order of its own region has ended an order.
@@ -285,14 +293,18 @@ impl Matter {
     /// A lift does not expire before a halt that it ends, because the halt would then apply again.
     /// Either the lift stays for as long as the halt lasts, or both expire together.
     fn is_expired(&self, entry: &OrderEntry, unix: Duration) -> bool {
-        let is_over = |entry: &OrderEntry| entry.order.until.max(kept(entry)) <= unix;
+        let is_over = |entry: &OrderEntry| entry.order.until.max(kept_until(entry)) <= unix;
         // A withdrawn order expires together with the order that has withdrawn it.
         let is_void = |entry: &OrderEntry| {
-            kept(entry) <= unix && self.entries().any(|it| is_over(it) && withdraws(it, entry))
+            kept_until(entry) <= unix
+                && self.entries().any(|it| is_over(it) && withdraws(it, entry))
         };
         // A halt that only this order keeps from applying.
         let is_held_back = |halt: &OrderEntry| {
-            halt.order.is_stop && halt.order.until > unix && names(entry, halt) && !is_void(halt)
+            halt.order.is_stop
+                && halt.order.until > unix
+                && would_end(entry, halt)
+                && !is_void(halt)
         };
         is_void(entry) || (is_over(entry) && !self.entries().any(is_held_back))
     }
@@ -300,7 +312,7 @@ impl Matter {
 
 /// Returns the time until which gateways must keep an order, in order to remember what it has
 /// ended.
-pub(super) fn kept(entry: &OrderEntry) -> Duration {
+pub(super) fn kept_until(entry: &OrderEntry) -> Duration {
     let Order { is_stop, made, until, ends, .. } = &entry.order;
     match (ends, is_stop) {
         (Some(ends), true) => ends.kept,
@@ -319,7 +331,7 @@ pub(super) fn named(entry: &OrderEntry) -> impl Iterator<Item = &OrderId> {
 
 /// Returns true if `later` ends `earlier` at the gateways that accept it as doing so. The caller
 /// checks whether this gateway is one of them.
-fn names(later: &OrderEntry, earlier: &OrderEntry) -> bool {
+fn would_end(later: &OrderEntry, earlier: &OrderEntry) -> bool {
     let lists = |entry: &OrderEntry, other: &OrderEntry| {
         entry.order.ends.as_ref().is_some_and(|ends| ends.orders.contains(&other.id()))
     };
@@ -336,19 +348,19 @@ fn names(later: &OrderEntry, earlier: &OrderEntry) -> bool {
 
 /// Returns true if both orders are from the same region, and `entry` is followed wherever `other`
 /// is. An order with an additional supplier is followed at fewer gateways.
-fn speaks_for(entry: &OrderEntry, other: &OrderEntry) -> bool {
+fn has_authority_over(entry: &OrderEntry, other: &OrderEntry) -> bool {
     entry.region == other.region && entry.suppliers.iter().all(|it| other.suppliers.contains(it))
 }
 
 /// Returns true if `later` ends `earlier` at every gateway.
 fn withdraws(later: &OrderEntry, earlier: &OrderEntry) -> bool {
-    speaks_for(later, earlier) && names(later, earlier)
+    has_authority_over(later, earlier) && would_end(later, earlier)
 }
 
 /// Returns true if `new` has all the effects of `old`, so that a gateway with `new` can forget
 /// `old`.
-fn covers(new: &OrderEntry, old: &OrderEntry) -> bool {
-    if !speaks_for(new, old) {
+fn supersedes(new: &OrderEntry, old: &OrderEntry) -> bool {
+    if !has_authority_over(new, old) {
         return false;
     }
     if new.order == old.order {
@@ -373,9 +385,9 @@ fn covers(new: &OrderEntry, old: &OrderEntry) -> bool {
             let is_named =
                 |id: &OrderId| ends.orders.contains(id) || (is_full && id.region == new.region);
             new_order.made > old_order.made
-                && names(new, old)
+                && would_end(new, old)
                 && named(old).all(is_named)
-                && kept(new) >= kept(old)
+                && kept_until(new) >= kept_until(old)
         }
         (None, None) => {
             (new_order.made, new_order) > (old_order.made, old_order)

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::{
     OrderStore,
-    following::Following,
-    matter::{Held, Matter, State, kept, named},
+    following::FollowRules,
+    matter::{SharingState, StoredOrder, TargetOrders, kept_until, named},
 };
 use crate::model::{
     order::{HaltSettings, Order, OrderEffect, OrderId, OrderView, Stop},
@@ -15,31 +15,31 @@ use crate::model::{
 impl OrderStore {
     /// Returns all orders that have an effect somewhere, and which of them are in force here.
     pub(crate) fn views(&self, policy: &Policy) -> Vec<OrderView> {
-        let (following, mut all) = (self.settings(policy), Vec::new());
-        for matter in self.matters.values() {
-            let holders = self.holders(matter, following);
-            let mut views: Vec<_> = current(matter).collect();
-            let holds = |held: &Held| holders.contains(&&held.entry);
+        let (following, mut all) = (self.follow_rules(policy), Vec::new());
+        for orders in self.by_target.values() {
+            let active_entries = self.active_entries(orders, following);
+            let mut views: Vec<_> = current(orders).collect();
+            let holds = |stored: &StoredOrder| active_entries.contains(&&stored.entry);
             // An order may be known in several forms, from several suppliers.
-            views.sort_by_key(|held| {
-                (held.entry.id(), !holds(held), !following.follows(&held.entry))
+            views.sort_by_key(|stored| {
+                (stored.entry.id(), !holds(stored), !following.follows(&stored.entry))
             });
-            views.dedup_by_key(|held| (held.entry.id(), held.entry.order.is_stop));
-            all.extend(views.into_iter().map(|held| {
-                let mut order = Order { ends: None, ..held.entry.order.clone() };
+            views.dedup_by_key(|stored| (stored.entry.id(), stored.entry.order.is_stop));
+            all.extend(views.into_iter().map(|stored| {
+                let mut order = Order { ends: None, ..stored.entry.order.clone() };
                 // A halt that has expired still ends the orders that it names.
                 if order.until <= self.unix {
-                    (order.is_stop, order.until) = (false, kept(&held.entry));
+                    (order.is_stop, order.until) = (false, kept_until(&stored.entry));
                 }
                 OrderView {
                     order,
-                    region: held.entry.region.clone(),
-                    followed: following.follows(&held.entry),
-                    holds: holds(held),
-                    is_outdated: held.is_active && held.state == State::Outdated,
-                    lifted_by: held.entry.notes.lifted_by.clone(),
-                    replaced: held.entry.notes.replaced.clone(),
-                    suppliers: held.entry.suppliers.clone(),
+                    region: stored.entry.region.clone(),
+                    followed: following.follows(&stored.entry),
+                    holds: holds(stored),
+                    is_outdated: stored.is_active && stored.state == SharingState::Outdated,
+                    lifted_by: stored.entry.notes.lifted_by.clone(),
+                    replaced: stored.entry.notes.replaced.clone(),
+                    suppliers: stored.entry.suppliers.clone(),
                 }
             }));
         }
@@ -49,17 +49,18 @@ impl OrderStore {
 
     /// Returns the halts that are not in force under `policy`, and would be after a change.
     pub(crate) fn returning(&self, policy: &Policy, then: HaltSettings<'_>) -> Vec<OrderView> {
-        let before = self.settings(policy);
+        let before = self.follow_rules(policy);
         let sites = self.sites.under(then);
-        let after = Following { ours: then.region, policy: then.policy, sites: &sites };
+        let after = FollowRules { ours: then.region, policy: then.policy, sites: &sites };
         let mut returning = Vec::new();
-        for (_, matter) in self.matters.iter().filter(|(stop, _)| stop.is_halt()) {
+        for (_, orders) in self.by_target.iter().filter(|(stop, _)| stop.is_halt()) {
             let mut seen: BTreeSet<_> =
-                self.holders(matter, before).iter().map(|halt| halt.id()).collect();
-            let mut remaining = matter.clone();
-            remaining
-                .retain(|held| !held.entry.sources().any(|region| then.removed.contains(region)));
-            for halt in self.holders(&remaining, after) {
+                self.active_entries(orders, before).iter().map(|halt| halt.id()).collect();
+            let mut remaining = orders.clone();
+            remaining.retain(|stored| {
+                !stored.entry.sources().any(|region| then.removed.contains(region))
+            });
+            for halt in self.active_entries(&remaining, after) {
                 if seen.insert(halt.id()) {
                     let view = OrderView::new(
                         halt.region.clone(),
@@ -74,22 +75,22 @@ impl OrderStore {
 
     /// Returns true if an operator gave this order as a lift. An expired halt looks the same.
     pub(crate) fn is_lift(&self, OrderView { order, region, .. }: &OrderView) -> bool {
-        let mut all = self.matters.get(&order.stop).into_iter().flat_map(Matter::entries);
+        let mut all = self.by_target.get(&order.stop).into_iter().flat_map(TargetOrders::entries);
         all.any(|it| it.region == *region && it.order.made == order.made && !it.order.is_stop)
     }
 
     /// Returns the effect that an order has here.
     pub(crate) fn effect(&self, stop: &Stop, id: &OrderId, policy: &Policy) -> OrderEffect {
-        let following = self.settings(policy);
-        let all = self.matters.get(stop).into_iter().flat_map(Matter::iter);
-        let all = all.filter(|held| held.is_reviewed);
-        let mut copies = all.clone().filter(|held| held.entry.id() == *id).peekable();
+        let following = self.follow_rules(policy);
+        let all = self.by_target.get(stop).into_iter().flat_map(TargetOrders::iter);
+        let all = all.filter(|stored| stored.is_reviewed);
+        let mut copies = all.clone().filter(|stored| stored.entry.id() == *id).peekable();
         if copies.peek().is_none() {
-            let is_ended = all.flat_map(|held| named(&held.entry)).any(|named| named == id);
+            let is_ended = all.flat_map(|stored| named(&stored.entry)).any(|named| named == id);
             return if is_ended { OrderEffect::Ended } else { OrderEffect::Missing };
         }
-        let followed = copies.filter(|held| following.follows(&held.entry));
-        let Some(order) = followed.max_by_key(|held| held.is_active) else {
+        let followed = copies.filter(|stored| following.follows(&stored.entry));
+        let Some(order) = followed.max_by_key(|stored| stored.is_active) else {
             return OrderEffect::NotFollowed;
         };
         if order.entry.order.is_stop {
@@ -108,6 +109,8 @@ impl OrderStore {
 }
 
 /// Returns the orders with a target that have neither expired nor been ended by their own region.
-fn current(matter: &Matter) -> impl Iterator<Item = &Held> {
-    matter.iter().filter(|held| held.state != State::Expired && !matter.is_withdrawn(&held.entry))
+fn current(orders: &TargetOrders) -> impl Iterator<Item = &StoredOrder> {
+    orders.iter().filter(|stored| {
+        stored.state != SharingState::Expired && !orders.is_withdrawn(&stored.entry)
+    })
 }

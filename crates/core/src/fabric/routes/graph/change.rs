@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Edge, Graph, carriers, edges, mutual};
-use crate::{RegionId, fabric::routes::Place};
+use crate::{RegionId, fabric::routes::GatewayTopology};
 
 /// The difference between two versions of a graph.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,7 +36,7 @@ impl Graph {
     /// Cost: a comparison of its adjacencies with those that it advertised before.
     pub(in crate::fabric::routes) fn change(
         &mut self,
-        place: Place<'_>,
+        place: GatewayTopology<'_>,
         delta: &mut Delta,
     ) -> bool {
         let (gateway, region, topology) = place;

@@ -32,7 +32,7 @@ use crate::{
 
 /// Limit on the age of an advert that is sent without a renewal. It is well below the age at which
 /// a peer refuses it, because clocks differ.
-const RECENT: Duration = Duration::from_secs(60);
+const RENEW_AFTER: Duration = Duration::from_secs(60);
 /// Time for which the answer to a digest waits for renewals. Renewals that arrive later are still
 /// sent.
 const ANSWER_WAIT: Duration = Duration::from_secs(5);
@@ -51,7 +51,7 @@ const BATCH_BYTES_MAX: usize = 8 << 10;
 
 /// The state of the exchange on one link. Limit: one entry for each advert that is kept.
 #[derive(Debug, Default)]
-pub(super) struct Exchange {
+pub(super) struct AdvertExchange {
     pub(super) link: LinkId,
     /// The adverts that the peer needs, and of which this gateway has no recent copy.
     owed: BTreeSet<AdvertKey>,
@@ -74,8 +74,8 @@ pub(super) struct Exchange {
 
 /// A request for a renewal that has not been answered.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Request {
-    source: Source,
+pub(super) struct RenewalRequest {
+    source: RenewalSource,
     at: Duration,
     /// True if the request has gone to all peers, and not only to the next hop.
     is_to_all: bool,
@@ -84,12 +84,12 @@ pub(super) struct Request {
 /// The source of a renewal: this gateway if it created the advert, or else the link towards the
 /// creator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Source {
+enum RenewalSource {
     Ourselves,
     Link(LinkId),
 }
 
-impl Exchange {
+impl AdvertExchange {
     pub(super) fn owes(&self, key: &AdvertKey) -> bool {
         self.owed.contains(key)
     }
@@ -124,7 +124,8 @@ impl Exchange {
 impl Adverts {
     /// Begins the exchange over a new link, which replaces any earlier one with this peer.
     pub(crate) fn on_link_up(&mut self, peer: GatewayId, link: LinkId, now: Duration) {
-        let exchange = Exchange { link, next_checksum: now + self.refresh, ..Exchange::default() };
+        let exchange =
+            AdvertExchange { link, next_checksum: now + self.refresh, ..AdvertExchange::default() };
         self.exchanges.insert(peer, exchange);
     }
 
@@ -182,7 +183,7 @@ impl Adverts {
     ) -> Vec<Action> {
         let gateway = &peer.hello().gateway;
         let Some(exchange) = self.exchanges.get_mut(gateway) else { return Vec::new() };
-        let (link, source) = (exchange.link, Source::Link(exchange.link));
+        let (link, source) = (exchange.link, RenewalSource::Link(exchange.link));
         exchange.owed.extend(keys.iter().cloned());
         let mut actions = self.send_owed(peer, peers, now);
         // Our shortest path to the creator may lead through the peer that is asking us. That path
@@ -236,7 +237,7 @@ impl Adverts {
     }
 
     /// Ends the pauses between digests, because this gateway may now accept what it has refused.
-    pub(crate) fn recheck_agreement(&mut self) {
+    pub(crate) fn reset_digest_backoff(&mut self) {
         self.exchanges.values_mut().for_each(|exchange| exchange.differences = 0);
     }
 
@@ -262,7 +263,7 @@ impl Adverts {
     /// Handles an advert that is not newer than the known one. It may still be the answer to our
     /// request for a renewal: if its creator's clock is behind ours, a copy that looks old here is
     /// recent for the sender.
-    pub(super) fn on_repeated(
+    pub(super) fn on_known_advert(
         &mut self,
         advert: &Advert,
         from: Option<&GatewayId>,
@@ -274,7 +275,8 @@ impl Adverts {
             return Vec::new();
         }
         let exchange = from.and_then(|peer| self.exchanges.get_mut(peer));
-        let source = exchange.as_ref().map_or(Source::Ourselves, |it| Source::Link(it.link));
+        let source =
+            exchange.as_ref().map_or(RenewalSource::Ourselves, |it| RenewalSource::Link(it.link));
         if self.renewals.get(&key).is_some_and(|it| it.is_to_all || it.source == source) {
             return self.pass_to_waiting_peers(advert, from, peers, now);
         }
@@ -349,7 +351,7 @@ impl Adverts {
     /// Returns true if an advert can be sent to a peer without a renewal.
     fn is_sendable(&self, draft: &AdvertDraft, peer: &GatewayId, now: Now) -> bool {
         let is_filter = matches!(draft.content, AdvertContent::HintsPart(_));
-        draft.made.is_some_and(|made| made.abs_diff(now.unix) <= RECENT)
+        draft.made.is_some_and(|made| made.abs_diff(now.unix) <= RENEW_AFTER)
             // A peer that has restarted must learn which stamps it has to exceed.
             || draft.gateway == *peer
             // Filters have no age limit.
@@ -357,16 +359,16 @@ impl Adverts {
     }
 
     /// Returns where to ask for the renewal of an advert, or `None` if its creator is not present.
-    fn source_of(&self, draft: &AdvertDraft) -> Option<Source> {
+    fn source_of(&self, draft: &AdvertDraft) -> Option<RenewalSource> {
         if !self.holds(draft) {
             None
         } else if draft.gateway == self.me {
             // After our clock has jumped, we may have given up this stamp. A renewal with it could
             // replace our newer advert, whose stamp is lower.
-            self.stamps.is_current(draft.stamp).then_some(Source::Ourselves)
+            self.stamps.is_current(draft.stamp).then_some(RenewalSource::Ourselves)
         } else {
             let exchange = self.exchanges.get(self.presences.next_hop(&draft.gateway)?)?;
-            Some(Source::Link(exchange.link))
+            Some(RenewalSource::Link(exchange.link))
         }
     }
 
@@ -374,7 +376,7 @@ impl Adverts {
     fn ask_for_renewals(
         &mut self,
         waiting: LinkId,
-        wanted: Vec<(AdvertKey, Source)>,
+        wanted: Vec<(AdvertKey, RenewalSource)>,
         peers: &Peers,
         now: Now,
     ) -> Vec<Action> {
@@ -386,17 +388,17 @@ impl Adverts {
             self.renewals.insert(key.clone(), request);
             let Some(Advert { draft, .. }) = self.get(&key) else { continue };
             match source {
-                Source::Ourselves => {
+                RenewalSource::Ourselves => {
                     let draft = AdvertDraft { made: Some(now.unix), ..draft.clone() };
                     actions.push(Action::Originate { draft });
                 }
-                Source::Link(_) if request.is_to_all => {
+                RenewalSource::Link(_) if request.is_to_all => {
                     let peers = peers.values().filter(|peer| self.sharing.shares(peer, draft));
                     for link in peers.filter_map(Peer::open_link).filter(|link| *link != waiting) {
                         messages.entry(link).or_default().push(key.clone());
                     }
                 }
-                Source::Link(link) => messages.entry(link).or_default().push(key),
+                RenewalSource::Link(link) => messages.entry(link).or_default().push(key),
             }
         }
         actions.extend(messages.into_iter().map(|(link, keys)| send(link, Control::Renew(keys))));
@@ -406,16 +408,16 @@ impl Adverts {
 
 /// Returns the request to make for a renewal, or `None` if an earlier one may still be answered.
 fn next_request(
-    earlier: Option<&Request>,
-    source: Source,
+    earlier: Option<&RenewalRequest>,
+    source: RenewalSource,
     waiting: LinkId,
     now: Duration,
-) -> Option<Request> {
+) -> Option<RenewalRequest> {
     let earlier = earlier.filter(|it| it.source == source && it.at + REQUEST_MEMORY > now);
     let is_late = earlier.is_some_and(|it| it.at + ASK_ALL_AFTER <= now);
-    let is_to_all = is_late || source == Source::Link(waiting);
+    let is_to_all = is_late || source == RenewalSource::Link(waiting);
     let is_new = earlier.is_none_or(|it| is_to_all && !it.is_to_all);
-    is_new.then_some(Request { source, at: now, is_to_all })
+    is_new.then_some(RenewalRequest { source, at: now, is_to_all })
 }
 
 /// Returns an advert's contribution to a checksum, as `link.proto` defines it. The kind is left

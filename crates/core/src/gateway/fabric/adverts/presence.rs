@@ -37,7 +37,7 @@ pub(super) struct Presences {
     next_hops: BTreeMap<GatewayId, GatewayId>,
     /// The adverts that may be outdated, or whose signatures are no longer valid. No advert of
     /// their gateways is held.
-    doubted: BTreeMap<AdvertKey, Doubt>,
+    doubted: BTreeMap<AdvertKey, AdvertDoubt>,
     /// The database's number of changes at the last search; `None` if a search is needed anyway.
     changes: Option<u64>,
     not_before: Duration,
@@ -48,7 +48,7 @@ pub(super) struct Presences {
 
 /// The reason why an advert is doubted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Doubt {
+enum AdvertDoubt {
     /// The advert's signature is no longer valid. Only a valid advert ends this doubt.
     Invalid,
     /// A peer has another version, which this gateway cannot accept. That may be the older of the
@@ -65,8 +65,8 @@ impl Presences {
         }
     }
 
-    fn doubt(&mut self, key: AdvertKey, doubt: Doubt) {
-        if self.doubted.get(&key) != Some(&Doubt::Invalid)
+    fn doubt(&mut self, key: AdvertKey, doubt: AdvertDoubt) {
+        if self.doubted.get(&key) != Some(&AdvertDoubt::Invalid)
             && self.doubted.insert(key, doubt).is_none()
         {
             self.changes = None;
@@ -107,7 +107,7 @@ impl Adverts {
         let key = draft.key();
         let known = self.get(&key).map(|known| &known.draft);
         if known.is_some_and(|known| known.region == draft.region && known.stamp < draft.stamp) {
-            self.presences.doubt(key, Doubt::Superseded);
+            self.presences.doubt(key, AdvertDoubt::Superseded);
         }
     }
 
@@ -125,8 +125,10 @@ impl Adverts {
             let Some(ours) = ours.map(|it| it.draft.stamp) else { continue };
             let presences = &mut self.presences;
             if key.kind == AdvertKind::Topology && ours.incarnation > theirs.incarnation {
-                presences.doubt(key.clone(), Doubt::Superseded);
-            } else if ours == *theirs && presences.doubted.get(key) == Some(&Doubt::Superseded) {
+                presences.doubt(key.clone(), AdvertDoubt::Superseded);
+            } else if ours == *theirs
+                && presences.doubted.get(key) == Some(&AdvertDoubt::Superseded)
+            {
                 presences.doubted.remove(key);
                 presences.changes = None;
             }
@@ -163,7 +165,8 @@ impl Adverts {
     /// Doubts the adverts of these gateways, because their signatures can no longer be verified.
     pub(crate) fn on_unverified(&mut self, gateways: Vec<GatewayId>) {
         for gateway in gateways {
-            self.presences.doubt(AdvertKey { gateway, kind: AdvertKind::Topology }, Doubt::Invalid);
+            self.presences
+                .doubt(AdvertKey { gateway, kind: AdvertKind::Topology }, AdvertDoubt::Invalid);
         }
     }
 
@@ -171,7 +174,7 @@ impl Adverts {
     pub(crate) fn review_refusals(&mut self) {
         self.presences.doubted.clear();
         self.presences.changes = None;
-        self.recheck_agreement();
+        self.reset_digest_backoff();
     }
 
     /// Returns when the next search is due.
@@ -193,9 +196,9 @@ impl Adverts {
         doubted.retain(|key, _| self.get(key).is_some());
         if doubted.len() < doubts {
             // A doubted advert has expired, and a peer may have a valid one.
-            self.recheck_agreement();
+            self.reset_digest_backoff();
         }
-        let next_hops = self.search(peers, |_| true, |_| true);
+        let next_hops = self.find_next_hops(peers, |_| true, |_| true);
         let held = self.holdable(next_hops.keys(), &doubted);
         for gateway in self.database.hold(held, now) {
             self.hints.release(&gateway, now);
@@ -214,7 +217,7 @@ impl Adverts {
     /// Returns the gateways that working links lead to, each with the peer on a shortest path to
     /// it. Paths begin only at peers that `is_first` accepts, and continue only through gateways
     /// that `is_next` accepts.
-    pub(crate) fn search(
+    pub(crate) fn find_next_hops(
         &self,
         peers: &Peers,
         is_first: impl Fn(&GatewayId) -> bool,
@@ -299,7 +302,7 @@ impl Adverts {
     fn holdable<'a>(
         &'a self,
         present: impl Iterator<Item = &'a GatewayId>,
-        doubted: &BTreeMap<AdvertKey, Doubt>,
+        doubted: &BTreeMap<AdvertKey, AdvertDoubt>,
     ) -> BTreeMap<GatewayId, Incarnation> {
         let database = &self.database;
         let doubted: BTreeSet<&GatewayId> = doubted.keys().map(|key| &key.gateway).collect();

@@ -6,7 +6,7 @@ use super::{Inbox, Outbox, Peer, Phase, SendWindow};
 use crate::{
     Accept, Ack, Action, Compressed, Config, Control, Epoch, Frame, LinkId, LinkOrder, Malformed,
     Open, Sequenced,
-    delivery::session::{Arrival, Breach},
+    delivery::session::{Breach, FrameCheck},
     gateway::{
         fabric::{links::send, peers::Peers},
         message::frames::Credit,
@@ -101,14 +101,16 @@ impl Peer {
         &mut self,
         arrived: &Sequenced<Result<Box<Frame>, Malformed>>,
         due: Duration,
-    ) -> Arrival {
+    ) -> FrameCheck {
         let size = |frame: &Frame| frame.weight().max(frame.end.body.payload().len() as u64);
         if arrived.weight < arrived.frame.as_deref().map_or(0, size) {
-            return Arrival::Breach(Breach("sent a frame that is larger than its declared weight"));
+            return FrameCheck::Breach(Breach(
+                "sent a frame that is larger than its declared weight",
+            ));
         }
-        let Some(inbox) = &mut self.inbox else { return Arrival::Stale };
+        let Some(inbox) = &mut self.inbox else { return FrameCheck::Stale };
         let arrival = inbox.on_frame(arrived.epoch, arrived.number, arrived.weight, due);
-        self.frames_in += u64::from(matches!(arrival, Arrival::Accepted));
+        self.frames_in += u64::from(matches!(arrival, FrameCheck::Accepted));
         arrival
     }
 

@@ -63,7 +63,7 @@ impl Hinting {
         let Some((index, known)) = index.zip(known) else {
             return self.duplicates.go_on(step, None, collectives(), now.mono);
         };
-        let (some, next) = known.some_from(step.from, STEP);
+        let (some, next) = known.identities_from(step.from, STEP);
         for identity in some.into_iter().filter(|identity| index.may_hold(*identity)) {
             let (gateway, collective) = (&step.gateway, &step.collective);
             let suspect = Suspect { gateway, collective, identity, name: "" };

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::{
     Config, DropReason, Outcome, Receipt, RegionId, Target, UnitId,
     delivery::{records::RecordId, request_batches::CopyId},
-    gateway::{message::fallback::Decided, parts::rules::facts::RequestFacts},
+    gateway::{message::fallback::DecidedRequest, parts::rules::facts::RequestFacts},
 };
 
 /// Estimated size of a [`Fallback`] or a [`KeptRequest`] without its lists and its payload.
@@ -241,7 +241,7 @@ impl Fallbacks {
     /// Returns the request to keep. Copies of one request share it.
     pub(crate) fn kept_request(
         &self,
-        Decided { request, facts, record, .. }: Decided<'_>,
+        DecidedRequest { request, facts, record, .. }: DecidedRequest<'_>,
     ) -> Arc<KeptRequest> {
         let is_same = |kept: &&Arc<KeptRequest>| {
             kept.record == record

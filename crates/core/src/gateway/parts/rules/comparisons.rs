@@ -12,7 +12,7 @@ use self::replicas::OrdersFor;
 use super::Rules;
 use crate::{
     Action, Control, Disagreement, LinkId, OrderEntry, OrderKey, OrdersMessage, RegionId,
-    fabric::comparison::{Comparison, Replica},
+    fabric::comparison::{PeerComparison, Replica},
     gateway::fabric::{adverts::sharing::Sharing, links::send, peer::Peer, peers::Peers},
     regions::{ListMessage, SignedEntry},
 };
@@ -29,8 +29,8 @@ pub(crate) struct Comparisons {
 
 #[derive(Debug, Default)]
 struct LinkComparisons {
-    list: Comparison<RegionId>,
-    orders: Comparison<OrderKey>,
+    list: PeerComparison<RegionId>,
+    orders: PeerComparison<OrderKey>,
 }
 
 /// The entries that this gateway has at one moment, and the peers with which it compares them.
@@ -63,19 +63,19 @@ impl Comparisons {
     /// Begins to compare the lists on a new link, and forgets the links that are gone.
     pub(crate) fn begin_list(&mut self, link: LinkId, ours: Holdings<'_>) {
         self.links.retain(|link, _| ours.peers.at(*link).is_some());
-        self.change(link, ours, |state| state.list.ask());
+        self.change(link, ours, |state| state.list.start());
     }
 
     /// Compares the orders with a peer that has sent a digest. Only then does this gateway know
     /// whether the peer names spokes, whose orders the link leaves out.
     pub(crate) fn begin_orders(&mut self, link: LinkId, ours: Holdings<'_>) {
-        self.change(link, ours, |state| state.orders.ask());
+        self.change(link, ours, |state| state.orders.start());
     }
 
     /// Compares the lists again on all links, because entries that were refused may count now.
     pub(crate) fn repeat_lists(&mut self, ours: Holdings<'_>) {
         self.change_all(ours, |state| {
-            state.list.ask();
+            state.list.start();
             state.list.offer_all();
         });
     }
@@ -84,7 +84,7 @@ impl Comparisons {
     pub(crate) fn repeat_orders(&mut self, ours: Holdings<'_>) {
         self.change_all(ours, |state| {
             if state.orders.is_open() {
-                state.orders.ask();
+                state.orders.start();
             }
         });
     }
