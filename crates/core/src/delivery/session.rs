@@ -14,7 +14,7 @@
 //! and a new epoch begins.
 //!
 //! The invariant is that, within an epoch, the receiver accepts only the next number. So it handles
-//! each frame at most once.
+//! each frame at most once. The cost is one round trip before a new link can carry frames.
 //!
 //! A session also protects the receiver's memory. Each frame has a *weight*, which is roughly its
 //! size in bytes. The receiver grants *credit* for a total weight, and grants more as it passes
