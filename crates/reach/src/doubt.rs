@@ -6,6 +6,7 @@ use antiphon_text::human;
 use antiphon_wire::reach::{Obstacle, ObstacleKind};
 
 use crate::arrivals::Mismatch;
+use crate::missing::MAY_STILL_RUN;
 use crate::{Missing, MissingRegion, RequestKind};
 
 /// The reason for a region that got a request for all nodes, and stayed silent.
@@ -108,7 +109,7 @@ impl Cause {
         };
         match self {
             Self::Obstacle(obstacle) => describe(obstacle),
-            Self::Stalled(obstacle) => describe(obstacle) + "; the request may still run there",
+            Self::Stalled(obstacle) => describe(obstacle) + MAY_STILL_RUN,
             Self::Dropped(reason) if reason == POLICY_ACCEPT => format!(
                 "the request was dropped ({reason}); if that is intended, ask an operator of your \
                  region to deny the same requests, with an [[export]] rule that has \

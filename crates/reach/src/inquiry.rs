@@ -63,6 +63,7 @@ impl Inquiry {
             observed: Observed {
                 audience,
                 kind: sent.kind,
+                sent_at: sent.at,
                 allow_missing: asker.allow_missing.clone(),
                 ttl: asker.ttl,
                 is_federated: !asker.federations.is_empty(),

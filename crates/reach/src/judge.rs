@@ -45,6 +45,8 @@ use crate::{Audience, RequestKind, allows};
 pub(crate) struct Observed {
     pub(crate) audience: Audience,
     pub(crate) kind: RequestKind,
+    /// The time of the request's last batch. A repeated discovery keeps that of its first ping.
+    pub(crate) sent_at: Duration,
     pub(crate) allow_missing: Vec<String>,
     pub(crate) ttl: Duration,
     pub(crate) is_federated: bool,
@@ -96,7 +98,9 @@ impl Evidence<'_> {
         // A site that may be away is not missing, whatever else has gone wrong there.
         let away = report.obstacle.as_ref().filter(|obstacle| obstacle.kind == ObstacleKind::Away);
         if let Some(away) = away.filter(|_| !doubts.is_empty()) {
-            doubts.insert(0, Doubt::Away(Cause::Obstacle(away.clone())));
+            let may_run = delivery::may_run_at_site(self, away);
+            let cause = if may_run { Cause::Stalled } else { Cause::Obstacle }(away.clone());
+            doubts.insert(0, Doubt::Away(cause));
         }
         doubts
     }

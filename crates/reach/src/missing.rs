@@ -19,6 +19,8 @@ pub struct MissingRegion {
 
 /// The start of the reason for a region in doubt. Documents and stored runs have no field for that.
 const IN_DOUBT: &str = "in doubt: ";
+/// The end of the reason for a region to which an action may be on its way.
+pub(crate) const MAY_STILL_RUN: &str = "; the request may still run there";
 
 impl MissingRegion {
     /// Returns the entry for a region that is known to be missing.
@@ -33,6 +35,11 @@ impl MissingRegion {
     /// Returns the entry for a region that may have got the request.
     pub fn in_doubt(region: &str, reason: &str) -> Self {
         Self { is_in_doubt: true, ..Self::new(region, &format!("{IN_DOUBT}{reason}")) }
+    }
+
+    /// Returns true if the region's link has failed while an action may have been on it.
+    pub fn may_still_run(&self) -> bool {
+        self.reason.ends_with(MAY_STILL_RUN)
     }
 
     /// Returns the line for people.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use antiphon_reach::RequestKind;
 use antiphon_wire::{Collective, Identity};
 
 use super::{CommandError, progress::call_with_bar};
@@ -30,6 +31,13 @@ pub(super) async fn answering(
     let replies = call_with_bar(session.client, &ping, false, session.console).await?.replies;
     let answered: BTreeSet<_> = replies.iter().map(|reply| reply.sender.as_str()).collect();
     Ok(nodes.into_iter().partition(|node| answered.contains(node.as_str())))
+}
+
+/// Notes that the client's last request was only a ping, so that no warning claims that it may still run.
+pub(super) fn mark_harmless(client: &mut Client) {
+    if let Some(ping) = &mut client.last_sent {
+        ping.kind = RequestKind::Discovery;
+    }
 }
 
 /// Returns those of the nodes that answer a discovery without a filter. Unlike [`answering`], this needs

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 pub(super) use found::Found;
 
 use super::CommandError;
-use super::answering::answering;
+use super::answering::{answering, mark_harmless};
 use super::job::{FROM_JOB, Revisit, from_job};
 use super::options::seconds;
 use super::reach::{Purpose, Reach};
@@ -202,6 +202,7 @@ impl DiscoveryArgs {
         let named = std::mem::take(&mut found.nodes);
         let (here, silent) = answering(named, &wanted.collective, session).await?;
         found.nodes = here;
+        mark_harmless(session.client);
         let names = silent.iter().map(Identity::as_str).collect();
         let purpose = self.purpose(session.client, wanted);
         found.explain_silence(names, purpose, session).await;

@@ -20,6 +20,10 @@ use crate::job::{Coverage, Gap};
 use crate::missed::Missed;
 use crate::reach::{Audience, Finding, Judgement, about_last_request};
 use crate::shortfall::Shortfall;
+use crate::text::some_nodes;
+
+/// The maximum number of sites to name in a warning.
+const SITES_NAMED: usize = 20;
 
 /// The request whose way to other regions is examined.
 #[derive(Clone, Copy, Debug)]
@@ -186,11 +190,19 @@ impl Reach {
         self.is_predicted = judgement.is_predicted();
         judgement.notes().iter().for_each(|note| session.note(note));
         let before = self.shortfall.regions().clone();
-        self.shortfall.add_regions(judgement.missing());
+        let found = judgement.missing();
+        let late = found.away.iter().filter(|site| site.may_still_run());
+        let late = some_nodes(late.map(|site| site.region.as_str()), SITES_NAMED);
+        self.shortfall.add_regions(found);
         let missing = self.shortfall.regions();
         let away = missing.away.iter().filter(|site| !before.away.contains(site));
         if let Some(line) = away_line(away.map(|site| &site.region)) {
             session.console.say(&line);
+        }
+        if !late.is_empty() {
+            session.console.warn(&format!(
+                "the request may still run in {late}, or may have run; check the nodes there before you repeat it"
+            ));
         }
         for region in missing.regions.iter().skip(before.regions.len()) {
             session.console.warn(&region.sentence());

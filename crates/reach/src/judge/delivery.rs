@@ -56,6 +56,27 @@ pub(super) fn doubts(evidence: &Evidence<'_>) -> Vec<Doubt> {
     of_obstacle.into_iter().chain([of_receipt]).collect()
 }
 
+/// Returns true if an action may have run at a site that is away, or may still do so.
+pub(super) fn may_run_at_site(evidence: &Evidence<'_>, absence: &Obstacle) -> bool {
+    let Evidence { region, answers, observed, messages } = evidence;
+    if observed.kind == RequestKind::Discovery {
+        return false;
+    }
+    match region.report.delivery {
+        Some(Delivery::Confirmed | Delivery::Pending | Delivery::InDoubt) => true,
+        // A drop hides the outcome of the request's other messages. These cannot be on a stalled link
+        // if the site had left long before, which is the usual case.
+        Some(Delivery::Dropped(_)) => {
+            let age = answers.as_of().unwrap_or_default().saturating_sub(observed.sent_at);
+            let is_recent =
+                |since| region.unix.saturating_sub(since) <= (age + observed.ttl).as_secs();
+            let was_heard = matches!(observed.audience, Audience::InRegions(_));
+            was_heard || (*messages > 1 && absence.since.is_some_and(is_recent))
+        }
+        Some(Delivery::Refused(_) | Delivery::NotNeeded) | None => false,
+    }
+}
+
 fn behind_obstacle(evidence: &Evidence<'_>, obstacle: &Obstacle) -> Doubt {
     let Evidence { region, answers, observed, .. } = evidence;
     let delivery = &region.report.delivery;

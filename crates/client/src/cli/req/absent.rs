@@ -3,11 +3,10 @@
 //! A list does not show the regions of its nodes. After the request, a node in a lost region would
 //! look like one that has acted without answering, and could never be asked again.
 
-use antiphon_reach::RequestKind;
 use antiphon_wire::Identity;
 
 use crate::cli::CommandError;
-use crate::cli::answering::answering;
+use crate::cli::answering::{answering, mark_harmless};
 use crate::cli::discovery::Found;
 use crate::cli::reach::Purpose;
 use crate::cli::session::Session;
@@ -70,10 +69,7 @@ pub(super) async fn take(
         return Ok(Vec::new());
     }
     found.nodes = present;
-    // Only the ping is on its way, so the warning must not claim that the action may still run.
-    if let Some(ping) = &mut session.client.last_sent {
-        ping.kind = RequestKind::Discovery;
-    }
+    mark_harmless(session.client);
     found.reach.examine_last_request(Audience::Selected, purpose, session).await;
     session.console.warn(&format!(
         "the request is not sent to listed nodes that do not reply to a ping: {}; finish the job when they are back",
