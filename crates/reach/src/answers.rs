@@ -170,6 +170,14 @@ impl Answers {
             .collect()
     }
 
+    /// Returns true if the gateways are sure that their region is the only one.
+    pub(crate) fn show_single_region(&self) -> bool {
+        let is_sure = |it: &Received| it.answer.is_ready && !it.answer.is_cut_off;
+        let is_local = |it: &Received| it.answer.regions.values().any(|report| report.is_local);
+        self.known_regions().len() == 1
+            && self.latest.values().all(|it| is_sure(it) && is_local(it))
+    }
+
     /// Returns the regions from which the export rules of all gateways keep the command.
     pub(crate) fn excluded_regions(&self) -> BTreeSet<String> {
         let ranked = self.ranked();

@@ -235,6 +235,15 @@ impl Inquiry {
         let cannot_ask = matches!(self.attempt.silence, Some(Silence::TurnedOff | Silence::Denied));
         if self.is_unneeded || cannot_ask || self.attempt.is_interrupted {
             let end = self.attempt.listen_until;
+            // All named nodes have answered, but a second region may have a node of the same name.
+            if self.is_unneeded && self.attempt.silence.is_none() && now < end {
+                if self.attempt.asked.is_empty() {
+                    return Step::Ask;
+                }
+                if self.attempt.answers.show_single_region() {
+                    return Step::End;
+                }
+            }
             return if now < end { Step::WaitUntil(end) } else { Step::End };
         }
         let early = self.review_early_end(now);
@@ -400,5 +409,6 @@ impl Dialogue for Inquiry {
 
     fn set_unneeded(&mut self) {
         self.is_unneeded = true;
+        self.attempt.review_at = Duration::ZERO;
     }
 }
