@@ -1,18 +1,19 @@
 //! Finds out which regions got a request, by asking the gateways on the client's own broker.
 //!
 //! `antiphon-reach` makes the decisions. [`inquiry`] connects it to the broker and the clock, and
-//! [`search`] adds a discovery. [`routes`] holds back batches for a region that is lost, and [`rules`]
-//! finds named nodes behind an export rule.
+//! [`search`] adds a discovery. [`routes`] holds back batches for a region that is lost, and [`silence`]
+//! finds named nodes that cannot reply, because they are [`offline`] or behind an export rule.
 
 mod inquiry;
+mod offline;
 mod routes;
-mod rules;
 mod search;
+mod silence;
 
 pub(crate) use antiphon_reach::{
     Audience, Finding, Judgement, NO_NODE_ANSWERED, Silence, Thoroughness,
 };
 pub(crate) use inquiry::{about_last_request, about_obstacles, about_routes};
 pub(crate) use routes::RouteWatch;
-pub(crate) use rules::{Guess, RuleWatch};
 pub(crate) use search::{Search, SearchEvent, Searched, search};
+pub(crate) use silence::{Guess, SilenceWatch};

@@ -32,6 +32,8 @@ pub struct Judgement {
     /// True if no gateway has answered.
     is_prediction: bool,
     has_mute_gateway: bool,
+    /// True if the replies to a search match the attendance of all regions that it was sent to.
+    has_all_replies: bool,
 }
 
 /// One region's part in a request, and the answers to the three questions about it.
@@ -145,6 +147,7 @@ impl Judgement {
             rows: excluded.chain(reported).collect(),
             own_region: ranked.iter().find_map(|received| received.answer.region.clone()),
             has_mute_gateway: observed.mute_gateway.is_some(),
+            has_all_replies: observed.has_all_replies,
             ..Self::default()
         };
         judgement.add_known(answers.known_regions());

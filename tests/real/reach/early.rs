@@ -175,6 +175,18 @@ mod soak {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn named_node_that_is_off_is_not_awaited() {
+    let fabric = two_regions().await;
+    let user = User::of(&fabric);
+    user.until_good().await;
+
+    let line = format!("{DISABLE} --timeout 600 -I n1.eu.example.net -I gone.us.example.net");
+    let ended = early(&user, &line).await;
+
+    assert!(ended.fails_with("offline nodes: gone.us.example.net (not connected)"), "{ended:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn named_node_behind_an_export_rule_is_not_awaited() {
     const RULE: &str = "your region's policy does not export puppet disable to region us";
     let fabric = two_regions().await;

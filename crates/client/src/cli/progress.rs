@@ -33,7 +33,7 @@ pub(super) async fn call_with_bar_on(
         Progress::Answer(stats) => {
             bar.set_position((stats.discovered - stats.no_responses.len()) as u64);
         }
-        Progress::Trouble(trouble) => console.warn(trouble),
+        Progress::Trouble(trouble) => bar.suspend(|| console.warn(trouble)),
     })
     .await;
     // The last state of the bar stays on the screen, unless the closing lines of a job replace it.

@@ -44,14 +44,52 @@ pub(crate) enum SearchEvent {
     Notice(String),
 }
 
+/// An event of a search that runs during another request.
+#[derive(Debug)]
+pub(super) enum CheckEvent {
+    Own(SearchEvent),
+    /// A message on a subscription that is not the search's.
+    Other(ConnectionEvent),
+}
+
+/// The use of a search's result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Use {
+    Selection,
+    Check,
+}
+
 /// Pings nodes, and passes each event to `heard`.
 pub(crate) async fn search(
     client: &mut Client,
     search: &Search<'_>,
     heard: &mut dyn FnMut(SearchEvent) -> Continue,
 ) -> Result<Searched, ExchangeError> {
+    let mut own = |event| match event {
+        CheckEvent::Own(event) => heard(event),
+        CheckEvent::Other(_) => Continue::Yes,
+    };
+    run(client, search, Use::Selection, &mut own).await
+}
+
+/// Runs a search that only shows which nodes are alive. It selects no node for an action, so it needs no
+/// filter even if the configuration requires one.
+pub(super) async fn check(
+    client: &mut Client,
+    search: &Search<'_>,
+    heard: &mut dyn FnMut(CheckEvent) -> Continue,
+) -> Result<Finding, ExchangeError> {
+    Ok(run(client, search, Use::Check, heard).await?.finding)
+}
+
+async fn run(
+    client: &mut Client,
+    search: &Search<'_>,
+    usage: Use,
+    heard: &mut dyn FnMut(CheckEvent) -> Continue,
+) -> Result<Searched, ExchangeError> {
     let Search { filter, listed, timeout, window, thoroughness, .. } = *search;
-    let Some(first) = Published::send(&Ping::Discovery, search, client).await? else {
+    let Some(first) = Published::send(&Ping::Discovery, search, usage, client).await? else {
         return Ok(Searched { published: Instant::now(), finding: Finding::Unneeded });
     };
     let published = first.sent.at;
@@ -63,7 +101,7 @@ pub(crate) async fn search(
     let mut listener = Listener { state, driver, pings: vec![first] };
     loop {
         while let Some(ping) = listener.state.next_ping() {
-            let Some(ping) = Published::send(&ping, search, client).await? else {
+            let Some(ping) = Published::send(&ping, search, usage, client).await? else {
                 return Ok(Searched { published, finding: Finding::Unneeded });
             };
             listener.state.on_sent(listener.driver.sent(ping.sent.clone()), listener.driver.now());
@@ -86,9 +124,13 @@ impl Published {
     async fn send(
         ping: &Ping,
         search: &Search<'_>,
+        usage: Use,
         client: &mut Client,
     ) -> Result<Option<Self>, ExchangeError> {
         let exchange = match ping {
+            Ping::Discovery if usage == Use::Check => {
+                send_check(client, search.collective, search.filter, &[]).await?
+            }
             Ping::Discovery => {
                 send_ping(client, search.collective, search.filter, Targets::Broadcast).await?.0
             }
@@ -113,16 +155,19 @@ impl Listener {
     async fn listen(
         &mut self,
         client: &mut Client,
-        heard: &mut dyn FnMut(SearchEvent) -> Continue,
+        heard: &mut dyn FnMut(CheckEvent) -> Continue,
     ) -> Result<Outcome, ExchangeError> {
         for _ in 0..ANSWERS_MAX * self.pings.len() {
             let Some(event) = self.driver.next(&mut self.state, client).await? else { break };
             if let Some(notice) = self.state.take_notice() {
-                heard(SearchEvent::Notice(notice));
+                heard(CheckEvent::Own(SearchEvent::Notice(notice)));
             }
-            if let Some(pong) = self.read(event, client)
-                && heard(SearchEvent::Pong(pong)) == Continue::No
-            {
+            let event = if self.is_own(&event) {
+                self.read(event, client).map(SearchEvent::Pong).map(CheckEvent::Own)
+            } else {
+                Some(CheckEvent::Other(event))
+            };
+            if event.is_some_and(|event| heard(event) == Continue::No) {
                 self.state.set_unneeded();
                 break;
             }
@@ -132,6 +177,11 @@ impl Listener {
         }
         self.driver.close(&mut self.state, client).await?;
         Ok(self.state.finish())
+    }
+
+    fn is_own(&self, event: &ConnectionEvent) -> bool {
+        let ConnectionEvent::Message { subscription, .. } = event else { return true };
+        self.pings.iter().any(|ping| ping.replies == *subscription)
     }
 
     /// Passes an event to the search. Returns what it adds to the result.

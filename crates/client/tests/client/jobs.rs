@@ -11,6 +11,7 @@ mod listed;
 mod missed;
 mod named;
 mod observing;
+mod offline;
 mod piped;
 mod regions;
 mod returning;

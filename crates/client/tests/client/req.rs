@@ -132,8 +132,10 @@ async fn batches_share_a_request_id_and_wait_for_each_other() {
     // Two pauses of 10 s, and 4 s for the silent node.
     assert_eq!(start.elapsed().as_secs(), 24);
     let log = log.lock().unwrap();
-    let ids: std::collections::BTreeSet<_> = log.iter().map(|(_, r)| r.head.id.clone()).collect();
-    assert_eq!((log.len(), ids.len()), (3, 1));
+    // The silent node also gets a ping, which has its own id.
+    let actions = log.iter().filter(|(_, request)| request.head.agent.as_str() == "rpcutil");
+    let ids: Vec<_> = actions.map(|(_, request)| &request.head.id).collect();
+    assert_eq!(ids, [ids[0]; 3]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -106,6 +106,14 @@ impl Judgement {
         &self.unmatched
     }
 
+    /// Returns true if a search has proven that all connected nodes have answered, in every region that the
+    /// client's action can get to. An export rule may keep the search from such a region.
+    pub fn has_heard_all_nodes(&self) -> bool {
+        self.has_all_replies
+            && self.other_gaps == Missing::default()
+            && self.rows.values().all(|row| row.role != Role::NotNeeded)
+    }
+
     /// Returns true if a region counts as reached only because there is a route to it.
     pub fn is_predicted(&self) -> bool {
         self.is_prediction || !self.regions_with(&Doubt::Predicted).is_empty()

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use antiphon_reach::Absence;
-use antiphon_wire::reach::{NamesAnswer, NamesPage, NamesQuestion, ReachAnswer, SenderHash, Tally};
+use antiphon_wire::reach::{
+    Attendance, ConfirmedServers, NamesAnswer, NamesPage, NamesQuestion, ReachAnswer, SenderHash,
+    Senders, Tally,
+};
 
 /// The test's control of these. A region without any node has no list.
 #[derive(Clone, Default)]
@@ -17,6 +20,8 @@ struct State {
     /// The regions that give no names.
     private: BTreeSet<&'static str>,
     excluded: BTreeSet<&'static str>,
+    /// True if the brokers confirm the lists, so that searches can end early.
+    is_confirmed: bool,
 }
 
 impl Lists {
@@ -36,6 +41,10 @@ impl Lists {
         self.0.lock().unwrap().excluded.insert(region);
     }
 
+    pub(crate) fn confirm(&self) {
+        self.0.lock().unwrap().is_confirmed = true;
+    }
+
     /// Adds the tallies and the export rule to an answer. A tally's gateway is named like its region.
     pub(super) fn complete(&self, answer: &mut ReachAnswer) {
         let state = self.0.lock().unwrap();
@@ -50,6 +59,20 @@ impl Lists {
             let tally: &mut Tally = report.tallies.entry(region_of(node).to_owned()).or_default();
             tally.known = tally.known.with(SenderHash::of(node));
             tally.absent += u64::from(*absence != Absence::Silent);
+        }
+        for (region, report) in answer.regions.iter().filter(|_| state.is_confirmed) {
+            let connected = state.nodes.iter().filter(|(node, absence)| {
+                region_of(node) == region && **absence == Absence::Silent
+            });
+            let hashes = connected.map(|(node, _)| SenderHash::of(node));
+            let nodes = hashes.fold(Senders::default(), Senders::with);
+            let attendance = if report.is_local {
+                let nodes = [("nats".to_owned(), nodes)].into();
+                Attendance::Servers(ConfirmedServers { nodes, named: BTreeSet::new() })
+            } else {
+                Attendance::Nodes(nodes)
+            };
+            answer.attendance.insert(region.clone(), attendance);
         }
     }
 
