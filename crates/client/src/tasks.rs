@@ -20,6 +20,7 @@ mod ask;
 mod follow;
 mod id;
 mod outcome;
+mod polls;
 mod request;
 mod run;
 mod source;
@@ -28,6 +29,7 @@ pub use antiphon_puppet::{
     Features, InputError, Inputs, Metadata, ModuleError, Modules, NameError, Noop, Parameter,
     Program, ProgramError, Server, ServerError, System, Task, TaskFile, TaskName, TlsFiles,
 };
+pub(crate) use follow::look_at;
 pub use follow::{follow, look};
 pub use id::{TaskId, TaskIdError};
 pub(crate) use outcome::UNREPORTED;

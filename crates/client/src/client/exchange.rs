@@ -171,6 +171,14 @@ impl Exchange<'_> {
         &self.id
     }
 
+    /// Gives the following messages a new request id, so that nodes do not take them for copies. Replies to
+    /// both ids arrive in this exchange.
+    pub(crate) fn renew_id(&mut self) -> Result<(), ExchangeError> {
+        self.id = new_request_id(self.client.signer.version())?;
+        self.client.last_sent = None;
+        Ok(())
+    }
+
     /// Signs the request with the current time and publishes it to its targets. Returns the time at
     /// which publishing began. Publishes nothing if the user interrupts the signing.
     ///

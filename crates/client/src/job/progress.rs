@@ -160,7 +160,7 @@ impl Progress {
     /// Removes what belonged to the earlier state of a node.
     fn on_new_state(&mut self, node: &Identity, state: State) {
         self.messages.remove(node);
-        if !matches!(state, State::Running | State::Failed) {
+        if !matches!(state, State::Running | State::Silent | State::Failed) {
             self.tasks.remove(node);
         }
         if !matches!(state, State::Running | State::Silent) {

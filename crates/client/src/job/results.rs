@@ -154,8 +154,10 @@ impl Job {
 
     /// Notes the result of a task that an earlier command has started. The next write includes it.
     pub(crate) fn set_late_result(&mut self, node: Identity, result: NodeResult) {
+        // A node that has never confirmed the start is silent already, but has no message yet.
+        let adds_message = !result.message.is_empty() && self.progress.messages.of(&node).is_none();
         if self.progress.tasks.of(&node).is_some()
-            && self.progress.state(&node) != Some(result.state)
+            && (self.progress.state(&node) != Some(result.state) || adds_message)
         {
             self.note(node, result);
         }

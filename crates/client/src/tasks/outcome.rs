@@ -6,11 +6,13 @@ use antiphon_puppet::{failure_reason, is_failure};
 use antiphon_wire::Identity;
 use serde_json::{Map, Value};
 
-use crate::results::RpcReply;
+use crate::results::{RpcReply, Status};
 use crate::text::clean;
 
 /// The `statuscode` of a node that does not know the task id.
 const UNKNOWN_TASK: u8 = 3;
+/// The kind of the error of a node that fails to read the state of its task.
+const STATUS_FAILED: &str = "choria/status_failed";
 /// The start of the reason of a node that has replied, but without the state of its task.
 pub(crate) const UNREPORTED: &str = "the node does not report the task's state: ";
 
@@ -83,6 +85,11 @@ impl Outcome {
         Self::bare(node, State::Silent, "no answer to a ping".to_owned())
     }
 
+    /// Creates the outcome of a node that was asked for the state of its task, and has not answered.
+    pub(super) fn silent(node: Identity) -> Self {
+        Self::bare(node, State::Silent, "no answer".to_owned())
+    }
+
     /// Creates an outcome that contains only a state and a reason.
     pub(super) fn bare(node: Identity, state: State, reason: String) -> Self {
         Self {
@@ -103,6 +110,12 @@ impl Outcome {
     /// Returns true if the node has replied, but has refused or failed to report the state of the task.
     pub(crate) fn is_unreported(&self) -> bool {
         self.state == State::Silent && self.reason.starts_with(UNREPORTED)
+    }
+
+    /// Returns true if the node has tried to report the state of the task, and has failed. That usually lasts,
+    /// as after a signal has killed the task, so the task must not count as running.
+    pub(crate) fn has_unreadable_state(&self) -> bool {
+        self.is_unreported() && self.kind.as_deref() == Some(STATUS_FAILED)
     }
 
     /// Returns the outcome of a node that has confirmed the start of the task. If such a node no longer
@@ -140,11 +153,13 @@ impl Outcome {
             State::Silent => format!("{UNREPORTED}{}", reason(reply, &error, data)),
         };
         let word = |key: &str| Some(text(key)).filter(|text| !text.is_empty()).map(cleaned);
+        // The agent names no kind if it fails after it has read the task's files.
+        let unnamed_kind = (reply.status == Status::UNKNOWN).then_some(STATUS_FAILED);
         Self {
             node,
             state,
             reason,
-            kind: error.get("kind").and_then(Value::as_str).map(cleaned),
+            kind: error.get("kind").and_then(Value::as_str).or(unnamed_kind).map(cleaned),
             exit_code: data.get("exitcode").and_then(Value::as_i64).filter(|_| completed),
             output,
             stderr: cleaned(text("stderr")),

@@ -217,6 +217,9 @@ fn note_results(client: &mut Client, run: &Run<'_>, outcomes: &[Outcome], runnin
             State::Failed | State::NotRun => {
                 NodeResult { state: NodeState::Failed, message: mask.text(&outcome.reason) }
             }
+            State::Silent if outcome.has_unreadable_state() => {
+                NodeResult { state: NodeState::Silent, message: mask.text(&outcome.reason) }
+            }
             State::Silent => continue,
         };
         client.job.set_result(outcome.node.as_str(), result);

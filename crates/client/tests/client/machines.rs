@@ -12,6 +12,9 @@ use crate::support::ok;
 /// The message of a broken machine. It repeats a secret of the tests, and would control a terminal.
 const FAILURE: &str = "disk full\u{1b}[2J\nfor s3cret";
 
+/// The message with which a machine refuses to report the task of another caller.
+pub(crate) const NOT_YOURS: &str = "not yours";
+
 thread_local! {
     static MACHINES: RefCell<BTreeMap<String, Machine>> = const { RefCell::new(BTreeMap::new()) };
 }
@@ -76,8 +79,11 @@ pub(crate) fn machine(identity: &str, body: &Value) -> Vec<String> {
             _ => None,
         };
         if let Some((status, message)) = error {
+            let kind = if message == NOT_YOURS { "not_own_request" } else { "status_failed" };
+            let stdout = json!({"_error": {"kind": format!("choria/{kind}"), "msg": message}});
+            let data = if status == 5 { json!({"stdout": stdout.to_string()}) } else { json!({}) };
             let reply =
-                json!({"action": action, "statuscode": status, "statusmsg": message, "data": {}});
+                json!({"action": action, "statuscode": status, "statusmsg": message, "data": data});
             return vec![reply.to_string()];
         }
         let output = if machine.is_broken { json!({"_error": FAILURE}) } else { json!({}) };

@@ -15,6 +15,8 @@ use crate::cli::session::Session;
 use crate::client::Client;
 use crate::console::Console;
 use crate::environment::Environment;
+use crate::reach::Guess;
+use crate::rpc::Recipients;
 use crate::tasks::{self, AGENT, Event, State, TaskId};
 
 /// Options of `antiphon tasks status`.
@@ -86,8 +88,14 @@ impl StatusArgs {
                 session.console.warn(trouble);
             }
         };
+        let recipients = if found.have_answered {
+            Recipients::Awaited
+        } else {
+            Recipients::Named(Guess::AtTimeout)
+        };
         let mut outcomes =
-            tasks::look(session.client, &self.id, collective, nodes, &mut trouble).await?;
+            tasks::look_at(recipients, session.client, &self.id, collective, nodes, &mut trouble)
+                .await?;
         let silent = outcomes.iter().filter(|outcome| outcome.state == State::Silent);
         let silent = silent.map(|outcome| outcome.node.as_str()).collect();
         found

@@ -9,12 +9,14 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use super::{Site, assert_ends};
-use crate::machines::{self, changes, machine};
+use crate::machines::{self, NOT_YOURS, changes, machine};
 use crate::support::node;
 
 /// A policy's refusal, a task that the node has forgotten, invalid data, and another caller's task.
 const REFUSALS: [(u8, &str); 4] =
-    [(1, "You are not authorized"), (3, "Task has not been run"), (4, "bad id"), (5, "not yours")];
+    [(1, "You are not authorized"), (3, "Task has not been run"), (4, "bad id"), (5, NOT_YOURS)];
+/// The failure of Choria's agent if the wrapper has stored no exit code, because a signal has killed the task.
+const KILLED: (u8, &str) = (5, "invalid value for Integer()");
 
 #[tokio::test(start_paused = true)]
 async fn refusal_in_a_later_run_keeps_the_task_running() {
@@ -46,6 +48,51 @@ async fn refusal_in_the_first_run_ends_it_without_a_failure() {
             assert!(ended.code() == 2 && ended.out.contains(refusal.1), "{ended:#?}");
         }
         assert_eq!(site.nodes_of("x").await["running"], json!(["a"]));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn killed_task_is_silent_with_its_message_and_does_not_run_again() {
+    for is_killed_later in [false, true] {
+        let (site, _) = Site::of_machines(&["a"]).await;
+        let line = site.task() + " --job x --timeout 60";
+        if is_killed_later {
+            machines::with("a", |machine| machine.is_busy = true);
+            site.run(&line, &[]).await;
+        }
+        machines::with("a", |a| (a.is_busy, a.status_refusal) = (false, Some(KILLED)));
+
+        for _ in 0..2 {
+            assert_ends(&site.run(&line, &[]).await, 2, "1 silent");
+            assert_eq!(site.nodes_of("x").await["silent"], json!(["a"]));
+            assert!(site.jobs("show x").await.out.contains(KILLED.1));
+        }
+
+        // The job still knows the task, in case the failure passes.
+        machines::with("a", |machine| machine.status_refusal = None);
+        assert_eq!((site.run(&line, &[]).await.code(), changes(["a"])), (0, [1]));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_that_has_lost_a_poll_is_polled_again_soon() {
+    for (down_seconds, expected) in [(5, "a disk full"), (150, "a disk full"), (600, "a silent")] {
+        let (site, _) = Site::of_machines(&["a"]).await;
+        machines::with("a", |machine| machine.is_busy = true);
+        let reset = async {
+            sleep(Duration::from_secs(4)).await;
+            site.set_power("a", false);
+            sleep(Duration::from_secs(down_seconds)).await;
+            machines::with("a", |a| (a.is_busy, a.is_broken) = (false, true));
+            site.set_power("a", true);
+        };
+        let (line, patience) = (site.task(), Duration::from_secs(down_seconds + 20));
+
+        let (ended, ()) = tokio::join!(timeout(patience, site.run(&line, &[])), reset);
+
+        let ended = ended.unwrap();
+        assert!(ended.out.starts_with(expected), "{ended:#?}");
+        assert_eq!(changes(["a"]), [1]);
     }
 }
 

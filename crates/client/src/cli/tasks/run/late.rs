@@ -16,7 +16,7 @@ const MESSAGES_SHOWN: usize = 10;
 const NAMED: usize = 10;
 
 /// Adds the results of the job's running and silent nodes, as far as these have one by now. A node that
-/// refuses or fails to report the state of its task keeps its stored state.
+/// refuses to report the state of its task keeps its stored state, and one that fails to becomes silent.
 pub(super) async fn add_results(
     job: &mut Job,
     run: &Run<'_>,
@@ -34,10 +34,11 @@ pub(super) async fn add_results(
         for outcome in outcomes {
             let has_started = job.progress().state(&outcome.node) == Some(State::Running);
             let outcome = if has_started { outcome.after_start() } else { outcome };
+            if let Some(result) = result_of(&outcome, &id, run) {
+                job.set_late_result(outcome.node.clone(), result);
+            }
             if outcome.is_unreported() {
                 unreported.entry(outcome.reason).or_default().push(outcome.node);
-            } else if let Some(result) = result_of(&outcome, &id, run) {
-                job.set_late_result(outcome.node, result);
             }
         }
         let mask = tasks::secrets(run.inputs);
@@ -62,17 +63,22 @@ fn open_tasks(job: &Job) -> Vec<(TaskId, Vec<Identity>)> {
 }
 
 fn result_of(outcome: &Outcome, id: &TaskId, run: &Run<'_>) -> Option<NodeResult> {
-    let message = match outcome.state {
+    let (state, summary) = match outcome.state {
         tasks::State::Succeeded => return Some(State::Done.into()),
         tasks::State::Running => return Some(State::Running.into()),
+        tasks::State::Silent if outcome.has_unreadable_state() => {
+            (State::Silent, "the node fails to report the task's state")
+        }
         tasks::State::Silent => return None,
         // The start may still be on its way to a node that has never confirmed it.
         tasks::State::NotRun => return None,
-        tasks::State::Failed if run.inputs.secret.is_empty() => outcome.reason.clone(),
-        // The earlier run may have had other secrets, which this one cannot mask.
-        tasks::State::Failed => {
-            format!("the task has failed; see antiphon tasks status {id}")
-        }
+        tasks::State::Failed => (State::Failed, "the task has failed"),
     };
-    Some(NodeResult { state: State::Failed, message })
+    let message = if run.inputs.secret.is_empty() {
+        outcome.reason.clone()
+    } else {
+        // The earlier run may have had other secrets, which this one cannot mask.
+        format!("{summary}; see antiphon tasks status {id}")
+    };
+    Some(NodeResult { state, message })
 }
