@@ -57,11 +57,12 @@ const SKEW_MAX: Duration = Duration::from_secs(300);
 pub struct NodeList {
     gateway: GatewayId,
     started: Now,
-    /// The longest pause between two readings.
+    /// The longest pause between two *readings*. A reading is one poll of the servers' monitoring
+    /// endpoints for their connected nodes.
     poll: Duration,
     /// See [`antiphon_core::Config::known_for`].
     known_for: Duration,
-    /// The entries, by name. They are boxed, because half of the places in a map may be empty.
+    /// The nodes, by name. They are boxed, because up to half of the slots in a B-tree are empty.
     nodes: BTreeMap<Box<str>, Box<Node>>,
     profiles: BTreeSet<Arc<Profile>>,
     calendar: Calendar,
@@ -77,13 +78,14 @@ pub struct NodeList {
     reading: u64,
     /// The beginning of that reading.
     begun: Now,
-    /// The number of its nodes for which there was no room.
+    /// The number of nodes that this reading has found, but that did not fit into the list.
     omitted: u64,
     /// The number of the reading that ended last.
     last_reading: u64,
     /// The beginning of that reading, in milliseconds since 1970-01-01 UTC.
     last_begun_ms: u64,
-    /// The number of nodes that it missed, and whose connections ended in an unknown way.
+    /// The number of nodes that the last reading did not find, and whose connections ended for an
+    /// unknown reason.
     unexplained: usize,
     /// See [`crate::NodesView::read_secs`].
     read_secs: u64,
@@ -137,11 +139,12 @@ impl NodeList {
         }
     }
 
-    /// Notes the shutdown event of a node, which counts as stopped until that is disproved.
+    /// Handles the shutdown event of a node. The node counts as stopped until that is disproved.
     pub fn on_shutdown(&mut self, name: &str, now: Now) {
         let now = self.steady(now);
         self.schedule.on_event(now.mono);
-        // A node may end its subscriptions, and wait for its actions before it sends the event.
+        // Accept the event even if the node is no longer connected. A node may end its
+        // subscriptions first, and send the event only once its running actions have finished.
         let Some(node) = self.nodes.get_mut(name).filter(|node| !node.has_left()) else { return };
         if matches!(node.notice.kind, NoticeKind::None | NoticeKind::Restarted) {
             node.set_notice(NoticeKind::Stopped, now);
@@ -154,7 +157,7 @@ impl NodeList {
         }
     }
 
-    /// Notes the startup event of a node.
+    /// Handles the startup event of a node, which disproves an earlier shutdown event.
     pub fn on_startup(&mut self, name: &str, now: Now) {
         let now = self.steady(now);
         self.schedule.on_event(now.mono);
@@ -194,12 +197,15 @@ impl NodeList {
         self.cluster.neglected() as u64
     }
 
-    /// Returns the time for new dates. When the calendar follows a jump of the clock, the dates that
-    /// this gateway has noted move with it.
+    /// Returns the time to use for new dates, which ignores a recent jump of the wall clock.
+    ///
+    /// Once the calendar accepts a jump, the dates that this gateway has noted move by the same
+    /// amount. Otherwise, a jump ahead would make offline nodes look as if they had left long ago.
     fn steady(&mut self, now: Now) -> Now {
         let before = self.calendar.left_at(now);
         let now = self.calendar.steady(now);
         let Some(before) = before.filter(|before| *before != now) else { return now };
+        // The period in which this process has run, by the old setting of the clock.
         let run = before.unix.saturating_sub(before.mono).as_secs()..=before.unix.as_secs();
         let redate = |secs: &mut u64| {
             if run.contains(secs) {
@@ -215,13 +221,14 @@ impl NodeList {
         now
     }
 
-    /// Returns the current date. While it is unknown which time is right, the earlier one hides no node.
+    /// Returns the current date in seconds since 1970. After a jump of the clock, this is the
+    /// earlier of the two possible times, so that no node is forgotten too soon.
     fn earliest_secs(&self, now: Now) -> u64 {
         self.calendar.clone().steady(now).unix.min(now.unix).as_secs()
     }
 
-    /// Moves dates in the future to the present. They were noted by a clock that was ahead, and
-    /// would win against everything that is noticed from now on.
+    /// Moves dates in the future to the present. They come from a clock that was ahead, and would
+    /// otherwise override every later change, because the newer entry wins.
     fn limit_dates(&mut self, now: Duration) {
         let latest = now + SKEW_MAX;
         if self.read_secs > latest.as_secs() {
@@ -231,14 +238,15 @@ impl NodeList {
             if node.changed_ms > millis(latest) {
                 node.changed_ms = millis(now);
             }
-            // Our own clock may be the wrong one. The node would then seem to have left long ago.
+            // Move this date only if our clock is trusted. If ours is the one that is behind, the
+            // node would later seem to have left long ago.
             if self.calendar.is_trusted() && node.seen_secs > latest.as_secs() {
                 node.seen_secs = now.as_secs();
             }
         }
     }
 
-    /// Returns the shared copy of a profile.
+    /// Interns a profile, so that nodes with equal profiles share one allocation.
     fn share(&mut self, profile: Profile) -> Arc<Profile> {
         if let Some(shared) = self.profiles.get(&profile) {
             return Arc::clone(shared);

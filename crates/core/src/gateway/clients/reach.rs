@@ -34,8 +34,8 @@ use crate::{
     model::policy::{Action, CallerProof, Direction, Effect, PolicyRequest, Verdict},
 };
 
-/// Round trips of the slowest link or route for which a client waits for receipts, because TCP may have
-/// to repeat the request.
+/// The number of round trips, on the slowest link or route, for which a client waits for receipts.
+/// One is not enough, because TCP may have to retransmit the request.
 const RECEIPT_TRIPS: u32 = 8;
 /// Limit on the estimated round trip of a route. The estimate is the route's cost, which is not a time
 /// if it is configured or if a link flaps.
@@ -47,7 +47,8 @@ impl Gateway {
     pub fn reach(&self, question: &ReachQuestion, now: Now) -> ReachAnswer {
         let request = question.request.as_str();
         let mut evidence = self.ledger.account().records().evidence(request);
-        // The receipts for earlier copies say nothing about those that have not left yet.
+        // Further copies of the request are still waiting to be sent. The receipts for earlier
+        // copies say nothing about these, so the delivery is at best pending.
         for region in self.traffic.gathers_for(request) {
             let delivery = evidence.deliveries.entry(region).or_insert(Delivery::Pending);
             *delivery = Delivery::Pending.max(delivery.clone());
@@ -55,7 +56,7 @@ impl Gateway {
         Answering { gateway: self, question, evidence, now }.answer()
     }
 
-    /// Returns true if a message of this request has been here.
+    /// Returns true if this gateway has a record of the request.
     #[must_use]
     pub fn knows_request(&self, request: &str) -> bool {
         self.ledger.account().records().knows(request)
@@ -93,7 +94,10 @@ impl Answering<'_> {
             for view in views.iter().filter(|view| view.gateways > 0 && self.is_meant(view)) {
                 answer.regions.insert(view.region.to_string(), self.report(view));
             }
-            // Without its files, a gateway takes all listed regions for new. Only sites may all be.
+            // A gateway that knows no other region must not look like a complete fabric. If it has
+            // lost its stored state, it believes that none of the listed regions has ever joined.
+            // That is plausible only if they are all sites, so any other listed region means that
+            // it is cut off.
             let expects_others = if never_joined.is_empty() {
                 gateway.members.expects_other_regions(&gateway.siblings, gateway.view())
             } else {
@@ -115,7 +119,8 @@ impl Answering<'_> {
         let known = views.iter().map(|view| &view.region).chain(&never_joined);
         let others = known.filter(|region| !answer.regions.contains_key(region.as_str()));
         answer.other_regions = others.map(ToString::to_string).collect();
-        // Requests get to a joined broker without a gateway, whatever the rules.
+        // Export rules cannot exclude a natively joined region, because requests reach its broker
+        // without passing a gateway.
         let excluded = views
             .iter()
             .filter(|view| !view.ours && !view.native && self.is_excluded(&view.region));
@@ -136,8 +141,8 @@ impl Answering<'_> {
             || gateway.rules.leaves_to_sibling(&question.collective, gateway.view())
     }
 
-    /// Returns true for a search in a collective that this gateway only observes. The search still gets
-    /// to the nodes on our broker, and we still keep their list.
+    /// Returns true for a search in a collective that this gateway only observes. Such a search
+    /// still reaches the nodes on our broker, so the client can still use their node list.
     fn is_observed_search(&self) -> bool {
         let Self { gateway, question, .. } = *self;
         question.scope.is_some()
@@ -146,8 +151,8 @@ impl Answering<'_> {
             && !self.is_forwarded_here()
     }
 
-    /// Returns why a region without a report is not asked, or `None` if it may get the request without
-    /// a gateway.
+    /// Returns the reason why the request is not sent to a region, or `None` if the region may
+    /// receive it without a gateway.
     fn unasked(&self, view: &RegionView) -> Option<Unasked> {
         let Self { gateway, question, .. } = *self;
         if self.is_federated() {
@@ -166,7 +171,8 @@ impl Answering<'_> {
         } else if self.is_excluded(&view.region) {
             Unasked::ExportRule
         } else if self.leaves_region() {
-            // All gateways of a region that is not lost may observe, and hide their broker.
+            // No gateway there offers to take the request. If the region is not lost, its gateways
+            // only observe, and so do not advertise their broker.
             if view.is_lost() { Unasked::Stopped } else { Unasked::Observed }
         } else if gateway.config.export.contains(&question.collective) {
             Unasked::ObservedHere
@@ -179,7 +185,8 @@ impl Answering<'_> {
     fn lack_of_collective(&self, view: &RegionView) -> Option<Unasked> {
         let collective = &self.question.collective;
         let has = |names: &[String]| names.iter().any(|name| name == collective.as_str());
-        // The view leaves out the offers of gateways that have stopped in order.
+        // The view leaves out the offers of gateways that have shut down cleanly. If no gateway is
+        // left, use their last offers.
         let database = self.gateway.adverts.database();
         let gateways = database.gateways_of(&view.region).filter(|_| view.gateways == 0);
         let last: Vec<_> = gateways.filter_map(|gateway| database.offer(gateway)).collect();
@@ -208,7 +215,8 @@ impl Answering<'_> {
 
     /// Adds the regions that a federated client has named.
     fn add_federated(&self, views: &[RegionView], answer: &mut ReachAnswer) {
-        // Such a gateway leaves all federated requests to Choria's Federation Broker.
+        // A gateway that observes any collective leaves all federated requests to Choria's
+        // Federation Broker.
         if self.gateway.rules.observes_any(&self.gateway.config) {
             return;
         }
@@ -227,6 +235,8 @@ impl Answering<'_> {
                 answer.regions.insert(view.region.to_string(), report);
             }
         }
+        // The remaining regions are configured, but unknown to the fabric. They must count as
+        // missing.
         for region in named {
             let obstacle = Some(blocked("it is not in the fabric"));
             let report = RegionReport { obstacle, ..RegionReport::default() };
@@ -240,8 +250,9 @@ impl Answering<'_> {
     }
 
     fn may_hold(&self, view: &RegionView) -> bool {
-        // A gateway may not know the collectives of a region that was lost before it started. Peers
-        // pass on only recent adverts, so it may have the topology without the offer.
+        // A gateway may not know the collectives of a region that was lost before it started: peers
+        // relay only recent adverts, so it may have the region's topology without its offer. Assume
+        // that such a region has the collective, so that the client reports it as missing.
         let database = self.gateway.adverts.database();
         let has_offer = database.gateways_of(&view.region).any(|it| database.offer(it).is_some());
         let is_unknown = (view.usable == 0 || !has_offer)
@@ -262,7 +273,8 @@ impl Answering<'_> {
             action: intent.action.as_deref().map_or(Action::Absent, Action::Is),
             caller: &intent.caller,
             alias: None,
-            // A client that names another caller misleads only itself.
+            // This only predicts what the rules will do, so a client that names a false caller
+            // misleads only itself.
             proof: CallerProof::Verified,
         };
         let policy = self.gateway.policy();
@@ -298,6 +310,8 @@ impl Answering<'_> {
             report.doubt =
                 lost.map(|lost| format!("answers may be going to its lost gateway {lost}"));
             let loss = self.evidence.lost_answers.get(&view.region).cloned();
+            // With a count, the client can see whether replies are missing, and a recorded loss
+            // only explains why. Without one, the loss itself is the reason to doubt the region.
             if report.count.is_some() {
                 report.loss = loss;
             } else {
@@ -315,7 +329,8 @@ impl Answering<'_> {
         report
     }
 
-    /// Returns the name with which the client can repeat its search for an agent in one region.
+    /// Returns the federation name by which the client can repeat its search for an agent in this
+    /// region alone.
     fn federation_name(&self, region: &RegionId) -> Option<Cluster> {
         let Self { gateway, question, .. } = *self;
         if question.wanted_agent.is_none()
@@ -336,7 +351,8 @@ impl Answering<'_> {
         if let Delivery::Dropped(reason) = &elsewhere
             && self.is_federated()
         {
-            // Each name gets a message of its own, and a sibling may have carried this region's.
+            // A federated client sends a separate message for each region. The dropped one may have
+            // been for another region, while a sibling carried this region's.
             return Some(Delivery::Refused(reason.clone()));
         }
         Some(elsewhere)
@@ -401,7 +417,7 @@ impl Answering<'_> {
     fn receipt_wait(&self) -> Duration {
         let Gateway { peers, config, .. } = self.gateway;
         let links = peers.values().filter_map(|peer| peer.line().rtt());
-        // The links of a site show nothing of the lines beyond its hub.
+        // A site's own links show nothing about the latency beyond its hub, so routes count too.
         let routes =
             self.evidence.deliveries.keys().map(|region| self.gateway.view().round_trip_to(region));
         let slowest = links.chain(routes.map(|trip| trip.min(ESTIMATED_TRIP_MAX))).max();

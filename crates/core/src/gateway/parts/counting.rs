@@ -63,10 +63,12 @@ use crate::{
     gateway::parts::{nodes::KnownNodes, siblings::Siblings, view::FabricView},
 };
 
-/// Limit on the time that a count covers.
+/// The longest search for which replies are counted.
 const LISTEN_MAX: Duration = Duration::from_secs(3600);
 
-/// Both ends of the counts. The methods return the messages to send, which may be for this gateway.
+/// The state of both ends of a count: the gateway that asks for reports, and the one that reports.
+///
+/// The methods return the messages to send. A message may be addressed to this gateway itself.
 #[derive(Debug, Default)]
 pub(crate) struct Counting {
     taken: Taken,
@@ -77,7 +79,7 @@ pub(crate) struct Counting {
 }
 
 impl Counting {
-    /// Handles a query or a report that is for this gateway.
+    /// Handles a message about a count or an attendance that is addressed to this gateway.
     pub(crate) fn on_message(
         &mut self,
         message: &CountMessage,

@@ -10,7 +10,8 @@
 //! So gateways watch each other through the broker itself, and advertise what they find. The
 //! gateway of a client in any region can then warn that replies from `us` may be missing. Silence
 //! alone is not taken for a fault, because a sibling may have left, or may only be busy: the
-//! gateway first pings it through the broker.
+//! gateway first pings it through the broker. Likewise, a goodbye on a link does not show that the
+//! sibling has stopped taking replies, because the broker may hold an earlier connection of it.
 //!
 //! - [`beacons`] are signed messages by which each gateway announces itself on its broker. The
 //!   gateway keeps [`records`] of their senders.
@@ -43,7 +44,7 @@ use crate::{
     gateway::{alarms::Alarms, parts::view::FabricView, task::Task},
 };
 
-/// The knowledge of the other gateways on our broker, and of the faults that they reveal.
+/// The other gateways on our broker, and the faults that watching them has revealed.
 #[derive(Debug)]
 pub(crate) struct Siblings {
     records: Records,
@@ -53,7 +54,8 @@ pub(crate) struct Siblings {
     /// The task that looks for a second cluster. Depends on links, adverts, our broker and beacons.
     clusters: Task,
     pings: Pings,
-    /// The siblings from before the start whose ping has no result yet. Limit: [`crate::Limits::gateways_max`].
+    /// The siblings that were stored before this gateway restarted, and whose ping has no result
+    /// yet. Limit: [`crate::Limits::gateways_max`].
     remembered: BTreeSet<GatewayId>,
     /// The faults that this gateway has found in the broker.
     troubles: BrokerTroubles,
@@ -84,7 +86,7 @@ impl Siblings {
         }
     }
 
-    /// Takes a beacon. Returns `None` if it is our own, or may be a replay.
+    /// Handles a beacon. Returns `None` if it is our own, or may be a replay.
     pub(crate) fn on_beacon(
         &mut self,
         beacon: Beacon,
@@ -115,8 +117,11 @@ impl Siblings {
         None
     }
 
-    /// Handles a beacon that looks like a replay, as do all those of a sibling with a wrong clock. Such a
-    /// sibling takes answers too, so counts must include it once its link or a ping shows that it runs.
+    /// Handles a beacon that looks like a replay.
+    ///
+    /// All beacons of a sibling with a wrong clock look like that. Such a sibling still takes
+    /// replies from the queue group, so counts must include it once its link or a ping shows that
+    /// it is running.
     fn on_unproven_beacon(
         &mut self,
         beacon: Beacon,
@@ -145,9 +150,11 @@ impl Siblings {
         self.publish_extra_beacon(beacon, view.config, view.now.mono)
     }
 
-    /// Returns true if a sibling forwards to spokes that have no link with this hub yet. A hub is
-    /// ready only after that, because its operator then restarts the sibling. Spokes alone cannot
-    /// tell it which other spokes exist.
+    /// Returns true if a sibling forwards to spokes that have no link with this hub yet.
+    ///
+    /// The hub must not report that it is ready before then, because in a rolling restart the
+    /// operator would next stop the sibling, and cut off these spokes. The hub has to learn of them
+    /// from the sibling, because spokes cannot tell it which other spokes exist.
     pub(crate) fn awaits_spokes(&self, view: FabricView<'_>) -> bool {
         let mut siblings = self.forwarding_siblings();
         let is_linked = |gateway: &GatewayId| {
@@ -174,7 +181,7 @@ impl Siblings {
         self.on_process_ending(gateway, now);
     }
 
-    /// Follows a change of links or adverts.
+    /// Handles a change of links or adverts.
     pub(crate) fn on_topology_changed(
         &mut self,
         view: FabricView<'_>,

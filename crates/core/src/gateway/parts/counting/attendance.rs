@@ -66,13 +66,14 @@ use crate::{
 pub(super) struct Calls {
     /// Each gateway that was reachable at one of the client's questions. Limit: that of the adverts.
     parts: BTreeMap<GatewayId, Part>,
-    /// True if the discovery may not have arrived, so that no check can count.
+    /// True if the discovery may not have arrived in the region. A check there then proves nothing.
     has_failed: bool,
     /// True if this gateway has dropped the discovery, because the region is a site that was away. A
     /// receipt with that reason does not count, because any region can send one.
     is_skipped: bool,
 }
 
+/// The call to one gateway, and what that gateway has reported.
 #[derive(Debug)]
 struct Part {
     is_called: bool,
@@ -96,7 +97,7 @@ impl Calls {
         Attendance::of_region(self.parts.values().map(|part| &part.attendance))
     }
 
-    /// Returns the gateways to call now.
+    /// Returns the gateways to call now, and marks them as called. Each is called only once.
     fn due(
         &mut self,
         reachable: impl IntoIterator<Item = GatewayId>,
@@ -107,6 +108,7 @@ impl Calls {
             self.parts.entry(gateway).or_insert(uncalled);
         }
         self.has_failed |= !matches!(delivery, Some(Delivery::Confirmed | Delivery::Pending));
+        // A check before the discovery arrives could miss a node that connects in between.
         if delivery != Some(&Delivery::Confirmed) {
             return Vec::new();
         }
@@ -133,7 +135,8 @@ impl Counting {
         search.and_then(|search| search.regions.get(site)).is_some_and(|it| it.calls.is_skipped)
     }
 
-    /// Orders the check of our own broker for a client, and returns the calls to other regions that are due.
+    /// Handles a client's question about attendance. Queues a check of our own broker, and returns
+    /// the calls to other regions that are due.
     pub(crate) fn on_attendance_wanted(
         &mut self,
         request: &RequestId,
@@ -157,8 +160,9 @@ impl Counting {
         due.map(|to| message(to, request, CountBody::AttendanceCall(scope.clone()), view)).collect()
     }
 
-    /// Returns this gateway's part for the client's own region, and the results of the other regions to
-    /// which it has sent the discovery.
+    /// Returns the attendance of each region to which this gateway has sent the discovery. For the
+    /// client's own region, it returns only the servers that this gateway has confirmed, which the
+    /// client combines with those of our siblings.
     pub(crate) fn attendance(
         &self,
         question: &ReachQuestion,
@@ -174,7 +178,8 @@ impl Counting {
         all.map(|(region, attendance)| (region.to_string(), attendance)).collect()
     }
 
-    /// Returns the tallies that have come with the attendance of a region, if the client wants that.
+    /// Returns the tallies that have arrived with a region's attendance. Returns none if the client
+    /// has not asked for attendance.
     pub(crate) fn early_tallies(
         &self,
         question: &ReachQuestion,
@@ -217,7 +222,7 @@ impl Counting {
         }
     }
 
-    /// Returns the order for the next check of our broker, if one is due.
+    /// Returns the action that starts the next check of our broker, if one is due.
     pub(crate) fn next_check(&mut self, now: Duration) -> Option<Action> {
         self.checks.advance(now)
     }
@@ -226,7 +231,8 @@ impl Counting {
         self.checks.next_deadline()
     }
 
-    /// Takes the result of a check. Returns the reports for the gateways that have called.
+    /// Handles the result of a check, and returns a report for each gateway whose call it has
+    /// served.
     pub(crate) fn on_attendance_checked(
         &mut self,
         check: QuestionId,
@@ -237,7 +243,8 @@ impl Counting {
         let servers = servers.filter(ConfirmedServers::is_within_limits);
         let served = self.checks.on_checked(check, servers.as_ref(), view.now.mono);
         let reports = served.into_iter().filter_map(|Arrived { request, scope, from }| {
-            // Without a confirmation, the client has no use for a tally before its timeout.
+            // After a failed check, the client waits for its timeout, and gets a tally with the
+            // count.
             let tally = nodes.tally(&scope).filter(|_| servers.is_some());
             let report = AttendanceReport { servers: servers.clone(), tally };
             Some(message(from?, &request, CountBody::AttendanceReport(report), view))

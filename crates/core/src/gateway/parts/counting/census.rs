@@ -1,7 +1,12 @@
-//! The count of one discovery in one region: when it is due, and whether the reports leave a gap.
+//! Decides when to query a region's gateways about one discovery, and whether their reports account
+//! for all replies.
 //!
-//! There is no gap if the queue group always had a member, none of its connections broke, the cluster
-//! was not split between its members, and each gateway that a report names as a member has reported too.
+//! The count is complete if the queue group always had a member, none of its connections broke, the
+//! cluster was not split between its members, and each gateway that a report names as a member has
+//! reported too. Anything else is a *gap*, through which replies may have been lost.
+//!
+//! The clocks of gateways differ, so times are given as *ages*: the time since this gateway sent
+//! the discovery. Reports contain only durations, such as how long their sender has been a member.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,16 +18,16 @@ use antiphon_wire::reach::{COUNT_MARGIN, Count, SenderHash, Senders, Share, Tall
 use super::attendance::Calls;
 use crate::{COUNTED_SIBLINGS_MAX, CountMessage, CountReport, CountedSibling, GatewayId};
 
-/// The time, besides two round trips, after which a query without a report is repeated.
+/// A query is repeated if its report is late by this time plus two round trips.
 const RETRY: Duration = Duration::from_millis(500);
-/// The rounds of queries that may follow each other at once. Further ones are [`RETRY`] apart, because
-/// any node may send questions.
+/// The number of query rounds that may follow each other without a pause. Later rounds are
+/// [`RETRY`] apart, because any node can publish the questions that trigger them.
 const QUICK_ROUNDS: u32 = 16;
 
 /// The gateways of a region to which there is a path.
 pub(super) type Reachable = BTreeSet<GatewayId>;
 
-/// The state of the count. Its times are ages of the discovery.
+/// The count of one discovery's replies in one region. Its times are ages of the discovery.
 #[derive(Debug)]
 pub(super) struct Census {
     /// The time at which the discovery was sent, on the monotonic clock.
@@ -30,20 +35,21 @@ pub(super) struct Census {
     round_trip: RoundTrip,
     /// The age at which the region's receipt was first seen.
     confirmed: Option<Duration>,
-    /// The age for which each unanswered query has ordered the count.
+    /// The gateways with an unanswered query, each with the age for which its report was requested.
     ordered: BTreeMap<GatewayId, Duration>,
     rounds: u32,
     last_round: Duration,
     /// The latest report of each process. Limit: [`COUNTED_SIBLINGS_MAX`]; further ones are ignored.
     reports: Vec<Received>,
-    /// The nodes whose replies were refused here, by the gateway that took them.
+    /// The nodes whose replies this gateway has refused, by the gateway that took them from the
+    /// broker.
     refused: BTreeMap<GatewayId, BTreeSet<SenderHash>>,
     /// True if this gateway has passed on a reply from the region.
     has_passed_reply: bool,
     pub(super) calls: Calls,
 }
 
-/// The round trip to a region.
+/// Two measures of the round-trip time to a region.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RoundTrip {
     /// The expected time. It is too long if it comes from a route's cost, or from pings that loss has delayed.
@@ -55,14 +61,16 @@ pub(super) struct RoundTrip {
 #[derive(Debug)]
 struct Received {
     gateway: GatewayId,
+    /// The age for which the report was requested.
     ordered: Duration,
-    /// The age at its arrival. A report that reaches back further covers the whole discovery, however
-    /// long any message was delayed.
+    /// The age at which the report arrived. If a duration in the report is at least this long, it
+    /// reaches back to before the discovery, however long any message was delayed.
     arrived: Duration,
     report: CountReport,
 }
 
-/// The queries to send now.
+/// The queries to send now. Each asks for a report as of `age`, for which its receiver has to
+/// `wait`.
 #[derive(Debug, Default)]
 pub(super) struct Orders {
     pub(super) gateways: Vec<GatewayId>,
@@ -88,7 +96,8 @@ impl Census {
 
     pub(super) fn on_confirmed(&mut self, now: Duration) {
         let age = *self.confirmed.get_or_insert(now.saturating_sub(self.entered));
-        // The estimate may come from a configured cost, which is not a time.
+        // The receipt has made a real round trip, so its age is an upper limit. The estimate may be
+        // far too high, because it can come from a configured cost, which is not a time.
         self.round_trip.estimate = self.round_trip.estimate.min(age);
         self.round_trip.least = self.round_trip.least.min(age);
     }
@@ -110,9 +119,11 @@ impl Census {
         now: Duration,
     ) {
         let CountMessage { from, age, .. } = message;
+        // No query has been sent, so the report cannot be an answer to one.
         if self.rounds == 0 {
             return;
         }
+        // The report of a gateway that has left the queue group is final, so it answers any query.
         if report.has_left || self.ordered.get(from) == Some(age) {
             self.ordered.remove(from);
         }
@@ -130,7 +141,8 @@ impl Census {
         }
     }
 
-    /// Returns the queries for the reports that are missing, and not on their way.
+    /// Returns the queries to send for reports that are missing or late, and records them as sent.
+    /// `listen` is the time for which the client listens for replies.
     pub(super) fn order(
         &mut self,
         listen: Duration,
@@ -150,7 +162,8 @@ impl Census {
         };
         let is_on_its_way = |gateway: &GatewayId| {
             self.ordered.get(gateway).is_some_and(|ordered| {
-                // Without a receipt, the line may be dead, and a repetition would only queue up.
+                // Without a receipt, the link may be down, and a repeated query would only queue up
+                // behind the first.
                 let is_late = self.confirmed.is_some()
                     && *ordered + self.round_trip.estimate * 2 + RETRY <= age;
                 (due..=next).contains(ordered) && !is_late
@@ -170,7 +183,7 @@ impl Census {
         Orders { gateways, age: next, wait: next.saturating_sub(age) }
     }
 
-    /// Returns the count for a client that listens for this time.
+    /// Returns the count, or the reason why there is none, for a client that listens for `listen`.
     pub(super) fn count(&self, listen: Duration, reachable: &Reachable) -> Count {
         let reports = self.valid_reports(listen);
         if let Some(gap) = reports.gap(reachable) {
@@ -180,6 +193,7 @@ impl Census {
             return Count::Awaited(Some(sibling.gateway.to_string()));
         }
         if !reports.show_constant_member() {
+            // A gateway that has not reported yet may be the one that was a member throughout.
             let silent = reachable.iter().find(|gateway| !reports.has(gateway));
             if silent.is_some() || reports.0.is_empty() {
                 return Count::Awaited(silent.map(ToString::to_string));
@@ -190,6 +204,7 @@ impl Census {
         if self.confirmed.is_none() {
             return Count::Awaited(None);
         }
+        // A gateway that has restarted may have one report for each incarnation.
         let mut sums = BTreeMap::<_, Senders>::new();
         for Received { gateway, report, .. } in reports.0 {
             let sum = sums.entry(gateway).or_default();
@@ -209,7 +224,8 @@ impl Census {
         self.reports.iter().filter_map(|received| Some((&received.gateway, received.report.tally?)))
     }
 
-    /// Returns true if only a later report can show whether a node of the region has answered.
+    /// Returns true if the attendance has brought a tally, but no reply or count report has
+    /// arrived. A later report may still show that a node of the region has replied.
     pub(super) fn may_show_reply(&self) -> bool {
         !self.has_passed_reply && self.reports.is_empty() && self.calls.tallies().next().is_some()
     }
@@ -227,8 +243,9 @@ impl Census {
         let confirmed = self.confirmed.unwrap_or_default();
         let end = listen.max(confirmed + confirmed.min(listen));
         let just_in_time = end.saturating_sub(self.round_trip.estimate + COUNT_MARGIN);
-        // The nodes keep half of the timeout from the moment at which they got the discovery, however
-        // late that was, and however wrong the estimate is. The client then waits for the report.
+        // The nodes get at least half of the timeout to reply, from the moment at which they
+        // received the discovery, however late that was and however wrong the estimate is. If the
+        // report then arrives after the timeout, the client waits for it.
         let earliest = (confirmed + listen / 2).saturating_sub(self.round_trip.least);
         whole_millis(just_in_time.max(earliest))
     }
@@ -240,7 +257,8 @@ impl Census {
     }
 }
 
-/// The reports that were taken late enough.
+/// The reports that are final, or were requested for the due time or later. An earlier report would
+/// leave out replies that were still to come.
 struct Reports<'a>(Vec<&'a Received>);
 
 impl Reports<'_> {
@@ -248,10 +266,12 @@ impl Reports<'_> {
         self.0.iter().any(|received| received.gateway == *gateway)
     }
 
-    /// Returns the members of the queue group that have not reported.
+    /// Returns the siblings that may have been in the queue group during the search, and have not
+    /// reported.
     fn lacking(&self) -> impl Iterator<Item = &CountedSibling> {
         let members = self.0.iter().flat_map(|received| {
             let siblings = received.report.siblings.iter();
+            // `None` sorts first, so this includes the siblings that are still members.
             siblings.filter(|sibling| sibling.absent_for <= Some(received.arrived))
         });
         members.filter(|sibling| !self.0.iter().any(|received| received.is_of(sibling)))
@@ -282,8 +302,9 @@ impl Reports<'_> {
         Some(format!("its gateway {} has gone without reporting its answers", gone.gateway))
     }
 
-    /// Returns two gateways that were in the group throughout, while each takes the other for gone. Without
-    /// a link between them, neither can tell a split from the death of its sibling.
+    /// Returns two gateways that were both in the queue group throughout, although neither report
+    /// names the other as present. That shows a split cluster. The two cannot report it themselves:
+    /// without a link between them, a split looks the same as the death of the sibling.
     fn separated_members(&self) -> Option<(&GatewayId, &GatewayId)> {
         let members = self.0.iter().filter(|received| {
             received.report.member_for >= received.arrived && !received.report.has_left
@@ -296,8 +317,9 @@ impl Reports<'_> {
         })
     }
 
-    /// Returns true if a gateway was in the group from the start, and has either stayed or handed over
-    /// to one that has. A broker discards replies while the group is empty.
+    /// Returns true if the queue group was never empty: a gateway was a member from the start, and
+    /// has either stayed or handed over to a chain of successors of which the last has stayed. This
+    /// matters because a broker discards replies while the group is empty.
     fn show_constant_member(&self) -> bool {
         let members =
             self.0.iter().copied().filter(|received| !received.report.member_for.is_zero());
@@ -328,7 +350,7 @@ impl Received {
     }
 }
 
-/// Rounds an age down, so that it returns unchanged in a report.
+/// Rounds an age down to milliseconds, so that it is still equal when a report returns it.
 fn whole_millis(age: Duration) -> Duration {
     Duration::new(age.as_secs(), age.subsec_millis() * 1_000_000)
 }

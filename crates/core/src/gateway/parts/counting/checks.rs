@@ -1,7 +1,9 @@
-//! The checks of [`Attendance`] that this gateway makes on its own broker.
+//! Schedules the checks of [`Attendance`] that this gateway makes on its own broker.
 //!
-//! A server walks all its subscriptions for each check, and any node may ask for one. So checks run one
-//! at a time and have a budget. Each serves all discoveries in its scope that were waiting when it began.
+//! A server walks through all its subscriptions for each check, and any node can ask for one. So
+//! checks run one at a time, and have a time budget: a check that takes 100 ms uses up 2 s of it.
+//! Each check serves all discoveries in its scope that were waiting when it began. It never serves
+//! a later one, because a node may have connected between the check and that discovery.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -12,17 +14,19 @@ use antiphon_wire::{
 
 use crate::{Action, GatewayId, QuestionId, model::expiring_map::ExpiringMap};
 
-/// The factor between the time in which the budget earns a check, and the duration of that check.
+/// The cost of a check, as a multiple of its duration. Checks thus take a twentieth of the time.
 const BUDGET_FACTOR: u32 = 20;
-/// The time for which the budget can be saved up.
+/// How far checks may run ahead of their budget, so that a short burst need not wait.
 const SAVED_MAX: Duration = Duration::from_secs(10);
 /// The time after which a check without a result has failed.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// The time after which a discovery no longer waits for a check to begin. It then waits for its timeout.
+/// The longest time for which a discovery waits for a check to begin. After that, its client waits
+/// for the discovery's timeout.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Limit on the discoveries that wait for a check. Further ones are ignored.
 const WAITING_MAX: usize = 256;
-/// The time for which a client beside this gateway can fetch its result. A later question gets a new check.
+/// The time for which a client on our broker can fetch its result. A later question starts a new
+/// check.
 const KEEP: Duration = Duration::from_secs(10);
 /// Limit on these results. Beyond it, the oldest is forgotten.
 const RESULTS_MAX: usize = 1024;
@@ -36,15 +40,15 @@ pub(super) struct Arrived {
     pub(super) from: Option<GatewayId>,
 }
 
-/// The checks that are wanted, the one in progress, and the results for the clients on our broker.
+/// The discoveries that wait for a check, the check in progress, and the results for local clients.
 #[derive(Debug, Default)]
 pub(super) struct Checks {
     /// The discoveries that need a new check, each with the time of its question.
     waiting: VecDeque<(Arrived, Duration)>,
     running: Option<Running>,
-    /// The number of checks so far.
+    /// The number of checks so far, which is also the id of the latest one.
     count: u64,
-    /// The time at which the budget will have earned these checks.
+    /// The time at which the cost of all checks so far will be paid off.
     earned: Duration,
     results: ExpiringMap<String, (Scope, Attendance)>,
 }
@@ -56,7 +60,7 @@ struct Running {
 }
 
 impl Checks {
-    /// Notes that a discovery needs a check which begins after now.
+    /// Queues a discovery for a check that has not begun yet.
     pub(super) fn want(&mut self, discovery: Arrived, now: Duration) {
         let has_room = self.waiting.len() < WAITING_MAX;
         if discovery.from.is_none() {
@@ -68,7 +72,8 @@ impl Checks {
         }
     }
 
-    /// Returns this gateway's part for a client on our broker, or `None` if that has not asked yet.
+    /// Returns this gateway's result for a client on our broker, or `None` if the client has not
+    /// asked yet.
     pub(super) fn result(
         &self,
         request: &RequestId,
@@ -107,6 +112,7 @@ impl Checks {
         servers: Option<&ConfirmedServers>,
         now: Duration,
     ) -> Vec<Arrived> {
+        // A result can arrive after its check has timed out, and must not count for the next check.
         let Some(Running { began, discoveries }) = self.running.take_if(|_| check.0 == self.count)
         else {
             return Vec::new();

@@ -1,11 +1,20 @@
-//! The broker connections of the region's gateways.
+//! Detects dead connections that the broker still keeps in the queue groups.
 //!
-//! A broker keeps the connection of a dead gateway in the queue groups until its own pings fail, which
-//! takes minutes. So a gateway pings a silent sibling through the broker. Either the sibling answers,
-//! or the broker reports that it has no such subscriber, or a dead connection swallows the ping. After
-//! it has connected, a gateway looks for its own earlier connection in the same way.
+//! A broker keeps the connection of a dead gateway until its own pings fail, which takes minutes.
+//! Meanwhile, a share of all replies disappears into it. So if `us-2` falls silent, `us-1` pings it
+//! through the broker, with one of three results:
 //!
-//! While beacons arrive and links work, only [`super::discoveries`] sends pings.
+//! - `us-2` answers, so it is alive.
+//! - The broker reports that the ping has no subscriber, so the connection is gone.
+//! - Nothing happens, because a dead connection has swallowed the ping. `us-2` is then *lost*.
+//!
+//! After it has connected, a gateway looks for its own earlier connection in the same way.
+//!
+//! Where pings work, a sibling that may be taking replies counts as a member until the broker or a
+//! beacon shows otherwise. A closed link or a goodbye is not enough, because neither says what the
+//! broker holds. A count would otherwise look complete without that sibling's share.
+//!
+//! While beacons arrive and links work, only [`super::discoveries`] sends pings regularly.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -18,7 +27,8 @@ use crate::{
 pub(super) const PING_INTERVAL: Duration = Duration::from_millis(250);
 /// The time without an answer after which a gateway is lost.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
-/// The time for which the servers of a cluster may lack the subscriptions of a new connection.
+/// The time that a cluster may need to spread the subscriptions of a new connection. If a running
+/// sibling has no subscription for longer, the cluster counts as split.
 const SPLIT_AFTER: Duration = Duration::from_secs(2);
 /// The longest time for which a broker with default settings holds a dead connection.
 const HELD_MAX: Duration = Duration::from_secs(8 * 60);
@@ -39,7 +49,7 @@ pub(super) struct Pings {
     pub(super) task: Task,
 }
 
-/// The state of a gateway, as its link and its adverts show it.
+/// The state of a sibling according to its link and its adverts, rather than the broker.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Signs {
     /// When it was last heard on its link; `None` without a working link.
@@ -58,7 +68,8 @@ pub(crate) struct Review {
     /// The gateways to ping now.
     pub(crate) pings: Vec<GatewayId>,
     pub(crate) troubles: BrokerTroubles,
-    /// True if a connection in the queue groups has just ended in disorder.
+    /// True if a connection in the queue groups has just ended uncleanly, so that replies may be
+    /// lost.
     pub(crate) has_broken: bool,
     /// True if a split of the cluster may have separated us from a sibling since the last review.
     pub(crate) may_be_split: bool,
@@ -66,7 +77,7 @@ pub(crate) struct Review {
     pub(crate) members: Vec<(GatewayId, Option<Incarnation>)>,
 }
 
-/// The broker connection of one gateway.
+/// The state of one gateway's broker connection, as far as beacons and pings show it.
 #[derive(Debug)]
 pub(super) struct Watched {
     state: State,
@@ -82,7 +93,8 @@ pub(super) struct Watched {
     silent_since: Option<Duration>,
     /// True if its host has closed its link, which shows that the machine has power.
     is_closed_by_host: bool,
-    /// When the broker dropped its connection, if it was lost until then.
+    /// When the broker dropped its connection, if the gateway was in the state [`State::Lost`]
+    /// until then.
     dropped_at: Option<Duration>,
     /// True if the broker has found no subscriber for the ping that it is handling.
     is_ping_refused: bool,
@@ -107,11 +119,12 @@ enum State {
     Dropped {
         was_lost: bool,
     },
-    /// The broker does not have its connection. `since` is from when it has advertised a broker anyway.
+    /// The broker does not have its connection. `since` is the time from which the gateway has
+    /// still advertised a broker over a working link, which suggests a split cluster.
     Absent {
         since: Option<Duration>,
     },
-    /// It has left in order, or has fallen silent where pings have no result.
+    /// It has shut down cleanly, or is presumed gone because it is silent and pings have no result.
     Gone,
 }
 
@@ -175,7 +188,8 @@ impl Siblings {
     /// Pings a sibling that is late on its link, without waiting for its next beacon.
     pub(crate) fn on_late(&mut self, gateway: &GatewayId, now: Duration) {
         self.change_watch(gateway, Watched::begin_pings);
-        // The steps that notice this run after the review, and no further event may follow.
+        // The callers run after the review of connections, and no further event may follow. So set
+        // a deadline, which makes the driver call again.
         if self.records.connection(gateway).is_some() {
             self.pings.task.due = Some(now);
         }
@@ -273,7 +287,8 @@ impl Siblings {
                 self.records.connections_mut().for_each(Watched::begin_pings);
                 self.pings.task.wake();
             }
-            // A second process with our name has an alarm of its own.
+            // This gateway never answers its own pings, so a second process uses our name. That has
+            // an alarm of its own.
             BrokerPing::Answered(gateway) if gateway == me => self.end_watch(me),
             BrokerPing::Answered(gateway) => {
                 if self.pings.unproven.remove(gateway) {
@@ -303,7 +318,8 @@ impl Siblings {
         }
     }
 
-    /// Advances the state of each connection, and returns what follows.
+    /// Advances the state of each connection, and returns the pings to send and the faults to
+    /// report.
     pub(super) fn review_watches(
         &mut self,
         signs_of: impl Fn(&GatewayId) -> Signs,
@@ -324,8 +340,9 @@ impl Siblings {
                 review.pings.push(gateway.clone());
             }
             deadlines.extend(watched.discoveries.next_ping());
-            // If a sibling's machine had a server too, the cluster drops both at once, but the list needs
-            // some seconds to show the lost nodes. So the sibling stays lost, and clients stay in doubt.
+            // If a sibling's machine also ran a server, the cluster drops both at once, but the
+            // node list needs some seconds to show that server's nodes as offline. The sibling is
+            // reported as lost until then, so that clients keep doubting the region.
             let awaits_list = watched
                 .end_of_wait_for_list(signs, now)
                 .filter(|_| self.pings.has_unread_server && *gateway != config.gateway);
@@ -348,7 +365,8 @@ impl Siblings {
                 }
                 deadlines.push(watched.next_ping);
             } else if !signs.has_broker && awaits_list.is_none() {
-                // The watch of a dead gateway stays until its advert expires, which would begin a new one.
+                // Keep the watch while the gateway's advert names a broker, because that advert
+                // would only start a new one.
                 record.connection = None;
             }
         });
@@ -389,9 +407,10 @@ impl Watched {
     fn needs_pings(&self, signs: Signs, now: Duration) -> bool {
         match self.state {
             State::Pinged { .. } | State::Lost { .. } | State::Absent { since: Some(_) } => true,
-            // A server that is split off may return with its connection, dead or alive. That takes replies
-            // at once, and no beacon announces it. A closed link does not rule this out, because the fault
-            // that has split the cluster may have reset the link too.
+            // A server that was split off may rejoin the cluster with the sibling's connection,
+            // dead or alive. The connection then takes replies at once, and no beacon announces
+            // that. A closed link does not rule this out, because the fault that split the cluster
+            // may have reset the link too.
             State::Absent { since: None } => {
                 (signs.has_broker && self.takes_messages(signs))
                     || self.silent_since.is_some_and(|since| now < since + HELD_MAX)
@@ -463,11 +482,14 @@ impl Watched {
         }
     }
 
-    /// Measures the timeout between two reports of the broker. A timer would also expire while the
+    /// Handles the broker's confirmation that it has processed a ping.
+    ///
+    /// The timeout is measured between two such confirmations. A timer would also expire while the
     /// answer waits behind other messages, or while this process is paused.
     fn on_handled(&mut self, now: Duration) {
         let is_refused = std::mem::take(&mut self.is_ping_refused);
         match self.state {
+            // The ping has found a subscriber, so the connection is back.
             State::Absent { .. } if !is_refused => {
                 self.state = State::Pinged { handled: Some(now) }
             }
@@ -480,7 +502,8 @@ impl Watched {
         }
     }
 
-    /// Follows the time and the signs. Returns true if the connection has just ended in disorder.
+    /// Applies timeouts, and changes of the link or adverts. Returns true if the connection has
+    /// just ended uncleanly.
     fn advance(&mut self, signs: Signs, config: &Config, now: Duration) -> bool {
         let is_linked = signs.link_heard.is_some();
         let claims_broker = is_linked && signs.has_broker;
@@ -521,14 +544,16 @@ impl Watched {
         false
     }
 
-    /// Returns true if it claims a broker that does not have its connection, or has just returned there.
+    /// Returns true if the cluster may be split, or may have been until now: the sibling advertises
+    /// a broker although ours lacks its connection, or that connection has just reappeared.
     fn review_absence(&mut self) -> bool {
         let has_returned = self.was_absent && self.may_be_connected();
         self.was_absent = matches!(self.state, State::Absent { .. });
         has_returned || matches!(self.state, State::Absent { since: Some(_) })
     }
 
-    /// Returns the end of [`LIST_LAG_MAX`], if the broker has just dropped it and its machine may be down.
+    /// Returns the time until which to wait for the node list, if the broker has just dropped a
+    /// lost sibling whose whole machine may be down.
     fn end_of_wait_for_list(&self, signs: Signs, now: Duration) -> Option<Duration> {
         let end = self.dropped_at? + LIST_LAG_MAX;
         let may_be_down = matches!(self.state, State::Absent { .. })
@@ -549,7 +574,8 @@ impl Watched {
             State::Absent { .. } if awaits_list && self.takes_messages(signs) => {
                 &mut troubles.lost_gateways
             }
-            // The link of a frozen sibling counts as working until its timeout, but is not heard.
+            // Only a sibling that is still heard on its link shows a split. The link of a frozen
+            // process also counts as working until it times out, but nothing arrives on it.
             State::Absent { since: Some(since) }
                 if signs.link_heard > Some(since + SPLIT_AFTER) =>
             {

@@ -1,9 +1,9 @@
-//! The proof that the discoveries which this gateway publishes get to the servers of its siblings.
+//! Checks that the discoveries which this gateway publishes reach the servers of its siblings.
 //!
-//! In a split cluster, a discovery reaches only one side, and the nodes of the other look as if they did
-//! not match its filter. Beacons show a split only after seconds. So a ping follows each discovery through
-//! the broker, and counts wait for its result. A late answer raises no alarm, because the sibling may
-//! only be busy.
+//! In a split cluster, a discovery reaches only one side, and the nodes on the other side look as
+//! if they did not match its filter. Beacons reveal a split only after seconds. So a ping follows
+//! each discovery through the broker, and count reports wait for its result. A late answer raises
+//! no alarm, because the sibling may only be busy.
 
 use std::time::Duration;
 
@@ -16,10 +16,11 @@ use crate::GatewayId;
 /// The least time between two pings. One ping serves all discoveries before it.
 const SPACING: Duration = Duration::from_millis(50);
 
-/// The discoveries that may not have got to the server of one sibling.
+/// The discoveries that are not yet known to have reached the server of one sibling.
 #[derive(Debug, Default)]
 pub(super) struct Unproven {
-    /// True if the sibling has answered its last ping. A broker may deny pings to either of us.
+    /// True if the sibling has answered its last ping. Counts wait only for such a sibling, because
+    /// the broker's permissions may deny pings to either gateway.
     answers_pings: bool,
     /// The time of the first discovery whose ping is on its way.
     pinged: Option<Duration>,
@@ -34,7 +35,8 @@ impl Siblings {
         let all = self.records.connections_mut().map(|watched| &mut watched.discoveries);
         for unproven in all.filter(|unproven| unproven.answers_pings) {
             unproven.unpinged.get_or_insert(now);
-            // Requests may be published after the review, and no further event may follow.
+            // Requests may be published after the review of connections, and no further event may
+            // follow. So set a deadline, which makes the driver call again.
             self.pings.task.due = Some(now);
         }
     }
@@ -81,7 +83,8 @@ impl Unproven {
         self.answers_pings = false;
     }
 
-    /// Stops waiting for a sibling that is heard in another way, long after its ping.
+    /// Stops waiting for a sibling that is heard although its ping has timed out. The sibling is
+    /// alive, so the ping or its answer may have been denied.
     pub(super) fn on_heard(&mut self, now: Duration) {
         if self.pinged.is_some_and(|since| since + ANSWER_TIMEOUT <= now) {
             *self = Self::default();

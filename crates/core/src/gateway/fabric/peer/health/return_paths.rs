@@ -34,19 +34,22 @@ use crate::{
 const REROUTE_TIME: Duration = Duration::from_secs(2);
 
 impl Peer {
-    /// Returns true if the peer may have died, or its line may have stalled, while routes still led
-    /// there. `entered` is the time at which the request in question entered the fabric.
+    /// Returns true if the peer may have died, or its link may have stalled, while routes still led
+    /// through it. `entered` is the time at which the request entered the fabric.
     fn is_overdue(&self, entered: Duration, periods: &Periods, now: Duration) -> bool {
         let Some(Link { health, .. }) = &self.link else {
-            // What the peer holds arrives only if it resumes the session.
+            // The link broke after the request was sent. Any replies that the peer has buffered
+            // arrive only if it resumes the session.
             return self.down_since.is_some_and(|down| entered < down);
         };
         if health.silent {
-            // Our routes avoid the link at once, but answers follow those of other gateways. These
-            // may have heard the peer up to one ping later, and so notice its silence later.
+            // Our routes avoid the link at once, but replies follow the routes of other gateways.
+            // These may have heard the peer up to one ping later, and so notice its silence later.
             let lag = health.pace(periods).ping + REROUTE_TIME;
             return health.suspected.is_some_and(|suspected| entered < suspected + lag);
         }
+        // The link still counts as healthy. The peer is overdue anyway if it has not been heard
+        // since the extra ping that went with the request, or for one and a half ping intervals.
         let has_missed_extra = health.last_heard() + HEARD_SLACK < entered
             && entered <= health.extra_ping + HEARD_SLACK;
         has_missed_extra || health.both_heard() + health.pace(periods).ping * 3 / 2 < now
@@ -54,8 +57,8 @@ impl Peer {
 }
 
 impl<'a> FabricView<'a> {
-    /// Returns a peer that may hold back or swallow a region's answers to a request, which entered the
-    /// fabric at the time `entered`.
+    /// Returns a peer that may delay or lose a region's replies to a request. `entered` is the time
+    /// at which the request entered the fabric.
     pub(crate) fn overdue_gateway(
         self,
         region: &'a RegionId,
@@ -69,7 +72,8 @@ impl<'a> FabricView<'a> {
         })
     }
 
-    /// Returns the gateways in a region, in our own, and in those through which the route to it begins.
+    /// Returns the gateways through which a region's replies may return: its own, ours, and those
+    /// in the regions of our next hops towards it.
     pub(crate) fn on_return_paths(
         self,
         region: &'a RegionId,
