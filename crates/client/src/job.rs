@@ -93,7 +93,7 @@ use crate::missed::Missed;
 /// The last millisecond of the year 9999. Later dates cannot be printed.
 const DATE_MS_MAX: u64 = 253_402_300_799_999;
 
-/// A job in the hands of one command.
+/// A job, as one command has opened or created it.
 #[derive(Debug, Default)]
 pub(crate) struct Job {
     kind: Kind,
@@ -101,12 +101,13 @@ pub(crate) struct Job {
     header: Option<Header>,
     /// The work of the command. `None` for one that does not act, or does not know its work.
     work: Option<Work>,
-    /// True if the command looks for exactly the job's nodes, so that its search can fix regions.
+    /// True if the command selects nodes exactly as the job does. Only then can its search fix the
+    /// nodes of a region.
     has_same_selection: bool,
     progress: Progress,
     file: Option<JobFile>,
     unsaved: Unsaved,
-    /// The different messages of nodes that the command has stored, in a limited number.
+    /// The distinct messages from nodes that this command has stored. Their number is limited.
     messages: BTreeSet<String>,
     /// The nodes that the command has chosen to ask.
     current: BTreeSet<Identity>,
@@ -116,10 +117,10 @@ pub(crate) struct Job {
     has_unreported_task: bool,
 }
 
-/// The way in which a command has come to its job.
+/// The option with which the command refers to its job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// The command begins a job without a name. It runs even if it cannot store that.
+    /// The command begins a job without a name. It runs even if the job cannot be stored.
     #[default]
     Unnamed,
     /// `--except` names the stored file. The command asks all nodes that it finds, apart from those in it.
@@ -140,8 +141,9 @@ impl Job {
         matches!(self.kind, Kind::Named { .. })
     }
 
-    /// Returns true if the job has a name, so that cron may repeat its line: with `--job`, or with `--except`
-    /// and the file of such a job. Only then do the failures of earlier runs stop a later one.
+    /// Returns true if the user has named the job, so that cron may repeat the command: with
+    /// `--job`, or with `--except` and the file of such a job. Only then do failures in earlier
+    /// runs stop a later one.
     pub(crate) fn has_name(&self) -> bool {
         self.is_named() || self.path().is_some_and(has_chosen_name)
     }
@@ -173,13 +175,15 @@ impl Job {
         Some(JobSummary::new(self.path()?, &self.progress))
     }
 
-    /// Returns true if the command has no reason to look for nodes, because it could ask none.
+    /// Returns true if the command can skip its search, because it could not send the action to any
+    /// node.
     pub(crate) fn is_idle(&self) -> bool {
         let progress = &self.progress;
         if progress.hold.is_some() || self.stays_stopped() {
             return true;
         }
-        // A region that returns may raise a limit that is a percentage.
+        // A job at its limit must still search while regions are open, because their nodes would
+        // raise a limit that is a percentage.
         let stays_at_limit =
             self.is_at_limit() && progress.scope.is_empty() && progress.retried().next().is_none();
         self.is_named() && (!progress.needs_search() || stays_at_limit)
@@ -191,6 +195,8 @@ impl Job {
 
     fn excludes_name(&self, node: &str) -> bool {
         let state = self.progress.state_by_name(node);
+        // A named job sends the action only to its own waiting nodes. Other jobs also accept new
+        // nodes.
         if self.is_named() { !state.is_some_and(State::is_waiting) } else { !is_askable(state) }
     }
 
@@ -199,7 +205,7 @@ impl Job {
         self.has_history() && self.has_same_selection
     }
 
-    /// Removes the missed nodes of a search that the command would not have asked.
+    /// Removes the nodes that this command would have skipped anyway from a search's missed nodes.
     pub(crate) fn narrow(&self, missed: &mut Missed) {
         missed.retain(|node| !self.excludes_name(node));
         if self.is_named() {
@@ -220,13 +226,15 @@ impl Job {
         self.write(self.progress.after_search(search))
     }
 
-    /// Stops waiting for nodes that are alive, but for which the command is not meant. Returns them.
+    /// Leaves out nodes that are online, but to which the command does not apply, for example
+    /// because they do not match its filter. Returns them.
     pub(crate) fn settle(
         &mut self,
         nodes: &BTreeSet<String>,
         reason: Reason,
     ) -> Result<Vec<Identity>, JobError> {
-        // A narrower command shows nothing about the job's filter.
+        // If this command selects differently, a node that it does not match may still match the
+        // job.
         if self.has_history() && !self.has_same_selection {
             return Ok(Vec::new());
         }
@@ -235,7 +243,8 @@ impl Job {
         Ok(leaving)
     }
 
-    /// Lets a job whose search has met no gateway search all regions again. Nodes keep their states.
+    /// Makes the job search all regions again, after a search that no gateway answered. Nodes keep
+    /// their states.
     pub(crate) fn reopen(&mut self) -> Result<(), JobError> {
         self.write(vec![Record::Reopened])
     }
@@ -279,7 +288,7 @@ impl Job {
         self.write(records)
     }
 
-    /// Replaces the lists of nodes to spare that later commands may need again.
+    /// Replaces the exclusion lists that later commands may need again.
     pub(crate) fn set_needed_lists(&mut self, lists: Vec<NeededList>) -> Result<(), JobError> {
         let has_changed = lists != self.progress.needed_lists;
         self.write(Vec::from_iter(has_changed.then_some(Record::NeededLists(lists))))
@@ -291,12 +300,13 @@ impl Job {
         self.write(Vec::from_iter((!entries.is_empty()).then_some(Record::Checked(Names(entries)))))
     }
 
-    /// Gives a state to those of the nodes that could be asked, because another command has done so.
+    /// Copies a state that another command has recorded to those of the nodes that could still be
+    /// asked.
     pub(crate) fn import(&mut self, nodes: Vec<Identity>, state: State) -> Result<(), JobError> {
         self.write(self.progress.change(nodes, state, is_askable))
     }
 
-    /// Notes that the command is meant for nodes that it may ask.
+    /// Adds nodes to the job. They count as missed until the request is sent to them.
     pub(crate) fn add(&mut self, nodes: &[Identity]) -> Result<(), JobError> {
         self.write(self.progress.change(nodes.to_vec(), State::Missed, is_askable))
     }
@@ -315,7 +325,7 @@ impl Job {
         self.current.iter().any(|node| !self.excludes(node))
     }
 
-    /// Returns the nodes that earlier commands have left in a state.
+    /// Returns the nodes in a state, except for those that this command has chosen.
     pub(crate) fn earlier(&self, state: State) -> impl Iterator<Item = &Identity> {
         self.progress.in_state(state).filter(|node| !self.current.contains(*node))
     }
@@ -336,7 +346,8 @@ impl Job {
         self.file.take().map(JobFile::remove);
     }
 
-    /// Stores records, and then applies them.
+    /// Stores records, and then applies them. In this order, the command never acts on a state that
+    /// a stored job lacks.
     fn write(&mut self, records: Vec<Record>) -> Result<(), JobError> {
         let nodes = records.iter().filter_map(Record::nodes).flat_map(|(_, nodes)| nodes);
         let new = nodes.filter(|node| self.progress.state(node).is_none()).count();
@@ -346,7 +357,9 @@ impl Job {
         if let Some(file) = &mut self.file {
             match file.append(self.unsaved.records().iter().chain(&records)) {
                 Ok(()) => {}
-                // The command goes on, so the file would soon show asked nodes as missed.
+                // An unnamed job continues without its file. The file must then be removed, because
+                // it would show nodes as missed that have since received the action, and `--except`
+                // would send it again.
                 Err(error) if self.kind == Kind::Unnamed => {
                     self.file.take().map_or(Ok(()), JobFile::remove).map_err(|_| error)?;
                 }

@@ -16,29 +16,31 @@ const DATE_SECONDS_MAX: u64 = 253_402_300_799;
 /// The reason for a drop by the policy of the nodes' region.
 const POLICY_ACCEPT: &str = "policy-accept";
 
-/// A gap in the proof that a region was reached, by its effect on the result.
+/// A gap in the proof that a region was reached. The variant decides how it affects the result.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Doubt {
     /// The region counts as reached, but only because there is a route to it.
     Predicted,
     /// The region got a request for all nodes, but may have none. The user gets a note.
     MayBeEmpty,
-    /// The region is a site that may be away, unless it is heard during the wait for receipts.
+    /// The region is a site that is permitted to be away. It is listed as away, unless it is heard
+    /// while the client waits for receipts.
     Away(Cause),
+    /// The region is missing, and waiting would not change that.
     Missing(Cause),
     /// The region is missing, unless a route returns or replies arrive in the next seconds.
     Late(Cause),
-    /// The region is missing, although its nodes may have got the request.
+    /// The region counts as missing, although its nodes may have received the request.
     Unproven(Cause, Remedy),
 }
 
-/// A way to resolve a doubt.
+/// The step by which the client may resolve a doubt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Remedy {
     /// A receipt, or the first reply of a region that must answer, may be on its way.
     AwaitReceipt,
-    /// A link is late, and will soon be heard or given up. Routes then avoid it, so a discovery can be
-    /// sent again.
+    /// A link is overdue, and will soon either recover or be declared down. Routes then avoid it,
+    /// so a discovery can be sent again.
     AwaitLink,
     /// Replies or their count may be on their way. If they are not, a discovery can be sent again.
     AwaitReplies,
@@ -52,25 +54,26 @@ pub(crate) enum Remedy {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
     Obstacle(Obstacle),
-    /// An obstacle, behind which an action may be on its way.
+    /// An obstacle at which an action may be stuck, so that it could still run later.
     Stalled(Obstacle),
     Dropped(String),
     QuietLinks,
     NoReceipt(RequestKind),
     SilentSibling(String),
     NoRecord,
-    /// A fault that a gateway has described for people.
+    /// A fault for which a gateway has supplied the text.
     Reported(String),
     OverdueGateway(String),
     SilentCarrier,
     CountElsewhere,
     NoCount(Option<String>),
-    /// Replies that differ from their count, with the likely cause for people.
+    /// A difference between the replies and their count, with a description of its likely cause.
     LostReplies(Mismatch, Option<String>),
     ClockAhead(Duration),
     ClockBehind(Duration),
     NoNodeAnswered,
-    /// Its gateways have stopped in order, and no configuration or list expects them back.
+    /// The region's gateways have shut down cleanly, and no configuration or list expects them
+    /// back.
     Stopped,
     DeadSibling(String),
 }
@@ -100,7 +103,7 @@ impl Doubt {
 }
 
 impl Cause {
-    /// Returns the reason for people, which follows the name of the region.
+    /// Returns the text that the user reads after the name of the region.
     fn text(&self, region: &str) -> String {
         const NO_COUNT: &str = "not reported the number of answers";
         let clock = |offset: &Duration, side| {

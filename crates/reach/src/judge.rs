@@ -40,17 +40,18 @@ use crate::arrivals::Arrivals;
 use crate::doubt::{Cause, Doubt};
 use crate::{Audience, RequestKind, allows};
 
-/// The client's own knowledge of a request.
+/// The facts about a request that the client knows by itself, without asking a gateway.
 #[derive(Debug, Default)]
 pub(crate) struct Observed {
     pub(crate) audience: Audience,
     pub(crate) kind: RequestKind,
-    /// The time of the request's last batch. A repeated discovery keeps that of its first ping.
+    /// The time at which the request's last batch was sent. For a repeated discovery, it remains
+    /// the time of the first ping.
     pub(crate) sent_at: Duration,
     pub(crate) allow_missing: Vec<String>,
     pub(crate) ttl: Duration,
     pub(crate) is_federated: bool,
-    /// True if even a region whose hints show no nodes has to prove that.
+    /// True if a region must be reached even if its hints show that it has no nodes.
     pub(crate) is_strict: bool,
     /// The regions from which gateways have delivered replies.
     pub(crate) answered: BTreeSet<String>,
@@ -62,7 +63,7 @@ pub(crate) struct Observed {
     pub(crate) has_all_replies: bool,
     /// True if a reply came without passing a gateway.
     pub(crate) has_local_reply: bool,
-    /// A gateway that may have carried the request, but cannot answer questions.
+    /// A gateway that may have carried the request, but cannot answer the client's questions.
     pub(crate) mute_gateway: Option<String>,
 }
 
@@ -86,7 +87,8 @@ impl Evidence<'_> {
     /// Returns the doubts of all three questions. Without any, the region is reached.
     pub(crate) fn doubts(&self) -> Vec<Doubt> {
         let Region { name, report, .. } = &self.region;
-        // An earlier ping has reached the region, so the fate of its repetition does not matter.
+        // All replies to an earlier ping have arrived, so it does not matter what became of its
+        // repetition. A fault that the gateways report still counts.
         if self.observed.whole.contains(*name) && report.doubt.is_none() {
             return Vec::new();
         }
@@ -95,7 +97,8 @@ impl Evidence<'_> {
         } else {
             delivery::doubts(self)
         };
-        // A site that may be away is not missing, whatever else has gone wrong there.
+        // A site that is permitted to be away does not count as missing, whatever else has gone
+        // wrong there. So this doubt goes first, where it decides the result.
         let away = report.obstacle.as_ref().filter(|obstacle| obstacle.kind == ObstacleKind::Away);
         if let Some(away) = away.filter(|_| !doubts.is_empty()) {
             let may_run = delivery::may_run_at_site(self, away);
@@ -105,8 +108,8 @@ impl Evidence<'_> {
         doubts
     }
 
-    /// Returns true if the region is known to be absent, and the result is accepted without it. One that
-    /// is only slow is still awaited.
+    /// Returns true if the client need not wait for the region: it is known to be unreachable, and
+    /// the result is accepted without it. The client still waits for a region that is only slow.
     pub(crate) fn is_given_up(&self) -> bool {
         let Region { name, report, .. } = &self.region;
         let is_allowed = self.observed.allow_missing.iter().any(|pattern| allows(pattern, name));

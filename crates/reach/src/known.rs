@@ -38,7 +38,8 @@ use self::fetch::Fetch;
 use self::list::{Answered, List};
 use crate::{MissedNodes, Thoroughness};
 
-/// Limit on the regions, because replies and answers name them without proof. Further ones have no list.
+/// Limit on the number of regions, because their names come from unverified replies and answers.
+/// Further regions are treated as having no list.
 const REGIONS_MAX: usize = 16_384;
 /// Limit on the different copies of one region's list. Further ones are ignored.
 const LISTS_MAX: usize = 32;
@@ -47,16 +48,18 @@ const OPEN_FETCHES_MAX: usize = 16;
 /// Limit on the names of all regions. Beyond it, there are only numbers.
 const NAMES_MAX: usize = 1_000_000;
 
-/// The statements about all addressed regions, by name.
+/// The reports on the node lists of all addressed regions, by region.
 pub(crate) type Statements<'a> = BTreeMap<&'a str, &'a Statement>;
 
-/// The gateways' statements about the nodes of one region.
+/// The gateways' reports on the node list of one region.
 #[derive(Debug)]
 pub(crate) struct Statement {
-    /// True if the replies of its nodes name no region.
+    /// True if the region's replies reach the client without passing a gateway, and so name no
+    /// region.
     pub(crate) is_local: bool,
     pub(crate) tallies: Vec<(Source, Tally)>,
-    /// True if it is in doubt whatever its count shows, and that count has not brought a tally yet.
+    /// True if the region is in doubt whatever its count shows, and the count, which brings the
+    /// tallies, is still awaited.
     pub(crate) is_tally_late: bool,
     /// The number of nodes that are not connected, according to its hints.
     pub(crate) disconnected: u64,
@@ -64,7 +67,8 @@ pub(crate) struct Statement {
 }
 
 impl Statement {
-    /// Returns true if the region has whole lists, and each has this number of connected nodes.
+    /// Returns true if the region has a list, and every copy is complete and has this number of
+    /// connected nodes.
     pub(crate) fn lists_exactly(&self, connected: u64) -> bool {
         let fits =
             |(_, tally): &(Source, Tally)| !tally.is_partial && tally.connected() == connected;
@@ -93,7 +97,8 @@ pub(crate) struct Comparison {
     pub(crate) needs_companion: bool,
 }
 
-/// The way to one copy of a list: see [`NamesQuestion`].
+/// The address of one copy of a list: the `gateway` that has it, and the gateway on the client's
+/// broker `via` which the client asks. See [`NamesQuestion`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Source {
     pub(crate) via: String,
@@ -105,7 +110,7 @@ pub(crate) struct Source {
 pub(crate) enum Expected {
     /// All in the scope.
     All,
-    /// Those that match a filter, so silence shows nothing.
+    /// Only those that match a filter, so the silence of a connected node shows nothing.
     Matching,
 }
 
@@ -126,7 +131,7 @@ struct Region {
     lists: Vec<List>,
 }
 
-/// The nodes that have answered. The driver limits their number.
+/// The nodes that have replied. The driver limits their number.
 #[derive(Debug)]
 struct Replies {
     expected: Expected,
@@ -190,7 +195,7 @@ impl KnownNodes {
         lists.filter_map(List::fetch).any(Fetch::has_expired)
     }
 
-    /// Lets the repetition of a ping ask again for the names that have not arrived.
+    /// Drops the unfinished fetches of names, so that a repeated ping can start them again.
     pub(crate) fn on_repetition(&mut self) {
         self.lists_mut().for_each(List::drop_unfinished_fetch);
     }
@@ -201,7 +206,7 @@ impl KnownNodes {
         self.regions.clear();
     }
 
-    /// Takes the latest tallies. A region without any keeps those of an earlier ping.
+    /// Stores the latest tallies. A region without any keeps those of an earlier ping.
     pub(crate) fn update(&mut self, statements: &Statements<'_>) {
         for (&name, statement) in statements {
             let has_room = self.regions.len() < REGIONS_MAX || self.regions.contains_key(name);
@@ -224,7 +229,8 @@ impl KnownNodes {
         let mut open = self.fetches_mut().filter(|fetch| fetch.due().is_some()).count();
         for (&name, statement) in statements {
             let Some(region) = self.regions.get_mut(name) else { continue };
-            // Another region gives no names unless one of its nodes has answered.
+            // A remote region reveals names only after one of its nodes has replied, because that
+            // shows that it accepts the caller.
             let Some(replies) = self.replies.of(name, region) else { continue };
             let needs_names =
                 self.thoroughness != Thoroughness::Numbers || statement.failed_sibling.is_some();
@@ -270,8 +276,8 @@ impl KnownNodes {
         self.names += fetch.map_or(0, |fetch| fetch.on_page(page, now));
     }
 
-    /// Returns the time of the latest first reply of a known node, in the regions where further ones
-    /// should follow.
+    /// Returns the time at which a known node last replied for the first time, in the regions from
+    /// which more replies are expected.
     pub(crate) fn progress(&self) -> Option<Duration> {
         if self.thoroughness == Thoroughness::Numbers {
             return None;
@@ -297,8 +303,9 @@ impl KnownNodes {
         let sibling = statement.failed_sibling.as_ref();
         let is_lost = sibling.is_some_and(|sibling| sibling.is_lost);
         let needs_companion = is_lost && answered.expected == Expected::Matching;
-        // After a loss, the lists must prove that no server is missing. A silent sibling may only be
-        // busy, so there the region is in doubt only if they prove that one is missing.
+        // If the sibling is reported as lost, doubt the region unless the lists prove that no
+        // server is missing. A sibling that is only silent may just be busy. In that case, doubt
+        // the region only if at least half of the nodes of one server are silent too.
         let lacks_a_server = |list: &List| list.lacks_a_server(&answered).unwrap_or(is_lost);
         let dead_sibling = sibling
             .filter(|_| !needs_companion)
@@ -319,7 +326,8 @@ impl KnownNodes {
 impl Region {
     fn update(&mut self, statement: &Statement) {
         self.is_local = statement.is_local;
-        // In a large region, tallies change all the time. Names that were fetched stay good enough.
+        // In a large region, tallies change all the time. Keep the lists whose names are fetched or
+        // being fetched, or the client would start again with every new tally.
         self.lists.retain(|list| list.fetch().is_some());
         for (source, tally) in &statement.tallies {
             let is_known = self.lists.iter_mut().any(|list| list.adopt(source, tally));

@@ -21,6 +21,10 @@
 //! The client does not wait for a site that is away if the gateway has dropped the discovery,
 //! because no node there can have received it. It does wait for a site whose links are only quiet,
 //! because the discovery may still arrive there.
+//!
+//! An early end also proves that any node which has not replied to a search for all nodes is
+//! offline, if its region was reached. `reach/offline.rs` in the crate `client` relies on that to
+//! stop waiting for named nodes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -48,7 +52,7 @@ enum Comparison {
     Impossible,
     /// A gateway's check has not ended, so another question is due soon.
     Awaited,
-    /// No gateway has reported on some region. The usual questions continue until one has.
+    /// At least one region has no attendance yet. The usual questions continue until it has.
     Unreported,
     Lacks(u64),
     Equal,
@@ -95,7 +99,8 @@ impl Inquiry {
             .map_or(Step::End, |due| if due <= now { Step::Ask } else { Step::WaitUntil(due) })
     }
 
-    /// Ends the attempt. Its tallies and names are forgotten, because regions may change or fail until the timeout.
+    /// Gives up the attempt. The early tallies and names are forgotten, because regions may change
+    /// or fail before the timeout.
     pub(super) fn give_up_early_end(&mut self) {
         if std::mem::replace(&mut self.early_end, EarlyEnd::Off) != EarlyEnd::Off {
             self.attempt.answers.uses_early_tallies = false;
@@ -113,7 +118,9 @@ impl Inquiry {
             return Comparison::Awaited;
         }
         let statements = judgement.statements();
-        // Nodes behind an export rule have no row, but may answer. Only the carrier knows whether they can.
+        // A region that an export rule excludes has no row in the judgement, but its nodes may
+        // still reply. Only the gateway that carried the discovery knows where it went, so wait for
+        // its answer.
         let lacks_carrier = answers.carried() == 0 && !answers.excluded_regions().is_empty();
         let lacks_region = statements.keys().any(|region| !regions.contains_key(region));
         if regions.is_empty() || lacks_carrier || lacks_region {
@@ -133,8 +140,10 @@ impl Inquiry {
             are_equal &= known.answered_from(origin) == *nodes;
         }
         match expected.nodes.checked_sub(known.answered()) {
-            // A search that finds no node is often a mistake, whose explanation needs the whole time.
+            // A search that finds no node is often a mistake, and explaining it takes the full
+            // timeout.
             Some(0) if are_equal && expected.nodes > 0 => Comparison::Equal,
+            // No node has replied, or the replies are not from exactly the nodes in the attendance.
             Some(0) | None => Comparison::Impossible,
             Some(lacking) => Comparison::Lacks(lacking),
         }
@@ -142,6 +151,8 @@ impl Inquiry {
 
     /// Fetches the names of absent nodes, and ends once they have arrived or are refused.
     fn complete_early_end(&mut self, now: Duration) {
+        // Judge as if the counts were not needed. The flag is set for good only once the names are
+        // there.
         self.observed.has_all_replies = true;
         let judgement = self.judge();
         self.observed.has_all_replies = false;

@@ -1,8 +1,8 @@
 //! The first question: did the request arrive in the region?
 //!
-//! The proof is the receipt of its broker, or a reply of one of its nodes. A drop or an obstacle explains
-//! why that proof is missing. If the request may have passed a gateway that cannot be asked, a route counts
-//! instead.
+//! The proof is the receipt from the region's broker, or a reply from one of its nodes. A drop or
+//! an obstacle explains why that proof is missing. If the request may have passed a gateway that
+//! cannot answer the client, a route to the region counts instead.
 
 use antiphon_wire::reach::{Delivery, Obstacle, ObstacleKind};
 
@@ -13,7 +13,7 @@ use crate::{Audience, RequestKind};
 /// The time after a region's loss in which the client waits for it, because its gateway may restart.
 const RETURN_SECONDS: u64 = 5;
 
-/// Returns true if the request has to get to the region.
+/// Returns true if the request has to reach the region.
 pub(crate) fn is_needed(evidence: &Evidence<'_>) -> bool {
     let Evidence { region, observed, .. } = evidence;
     let is_addressed =
@@ -21,13 +21,14 @@ pub(crate) fn is_needed(evidence: &Evidence<'_>) -> bool {
     match &observed.audience {
         Audience::All | Audience::WithAgent(_) | Audience::Selected => is_addressed,
         Audience::InRegions(regions) => is_addressed && regions.contains(region.name),
-        // Gateways choose among the regions that they reach, so a lost one may have the service.
+        // Gateways choose only among reachable regions, so an unreachable one may have the service
+        // although it was not addressed.
         Audience::Service => is_addressed || region.report.obstacle.is_some(),
     }
 }
 
-/// Returns true if the request has arrived. A drop wins over a reply, because a request may have several
-/// messages.
+/// Returns true if the request has arrived. A drop outweighs a reply, because a request may consist
+/// of several messages, of which only some have arrived.
 pub(super) fn is_proven(evidence: &Evidence<'_>) -> bool {
     let report = &evidence.region.report;
     let is_confirmed = report.delivery == Some(Delivery::Confirmed) && !lacks_messages(evidence);
@@ -81,7 +82,8 @@ fn behind_obstacle(evidence: &Evidence<'_>, obstacle: &Obstacle) -> Doubt {
     let Evidence { region, answers, observed, .. } = evidence;
     let delivery = &region.report.delivery;
     let is_dropped = matches!(delivery, Some(Delivery::Dropped(_)));
-    // A drop hides the outcome of the request's other messages, which may be on a stalled line.
+    // Gateways report one outcome for the whole request, so a drop hides that of its other
+    // messages. These may still be on a stalled link.
     let may_be_on_its_way = matches!(delivery, Some(Delivery::Pending | Delivery::InDoubt))
         || (is_dropped && obstacle.since.is_some());
     let may_run = may_be_on_its_way && observed.kind != RequestKind::Discovery;
@@ -92,15 +94,15 @@ fn behind_obstacle(evidence: &Evidence<'_>, obstacle: &Obstacle) -> Doubt {
     if may_return && *delivery == Some(Delivery::Pending) {
         Doubt::Late(cause)
     } else if is_lost && answers.are_all_starting() {
-        // A gateway that is starting has not dialled the region yet. A sibling that answers no
-        // questions may have carried the request meanwhile.
+        // A gateway that is starting has not dialled the region yet, so the region may only seem
+        // lost. A sibling that does not answer the client may have carried the request meanwhile.
         Doubt::Unproven(cause, Remedy::AwaitLink)
     } else {
         Doubt::Missing(cause)
     }
 }
 
-/// Returns the doubts if no gateway that answers has taken the whole request.
+/// Returns the doubts for a request that the answering gateways have not carried, or only in part.
 fn without_carrier(Evidence { region, answers, observed, .. }: &Evidence<'_>) -> Vec<Doubt> {
     if observed.mute_gateway.is_some() {
         let about_answers = [replies::broker_fault, replies::overdue_gateway];
@@ -109,6 +111,7 @@ fn without_carrier(Evidence { region, answers, observed, .. }: &Evidence<'_>) ->
     }
     let cause = match answers.silent_siblings().next() {
         Some(sibling) => Cause::SilentSibling(sibling.gateway.clone()),
+        // Choria's Federation Broker may have carried the request, and it sends no receipts.
         None if observed.has_federation_broker() => return vec![Doubt::Predicted],
         // Gateways forget the earlier batches of a long job, for example when they restart. The
         // command names the nodes that have not replied in any case.
@@ -120,7 +123,7 @@ fn without_carrier(Evidence { region, answers, observed, .. }: &Evidence<'_>) ->
 
 /// Returns true if some of the messages for the region are unknown to all gateways that answered.
 fn lacks_messages(Evidence { region, answers, observed, messages }: &Evidence<'_>) -> bool {
-    // The messages of a federated client are for one region each, so their sum shows nothing.
+    // Each message of a federated client is for one region, so only those for this region count.
     let carried = if observed.is_federated {
         answers.carried_to(region.name)
     } else {

@@ -1,8 +1,9 @@
-//! The third question: did all nodes of the region answer?
+//! The third question: did all nodes of the region reply?
 //!
-//! The proof is the region's list of nodes, which [`crate::known`] compares with the replies when a search
-//! ends. Without a list, hints show only whether a silent region should have answered. Where a filter
-//! leaves that open, a search sends further pings: see `search/companion.rs` and `search/recheck.rs`.
+//! The proof is the region's node list, which [`crate::known`] compares with the replies when a
+//! search ends. Without a list, hints show only whether a silent region should have replied. If a
+//! filter could explain the silence, the search sends further pings: see `search/companion.rs` and
+//! `search/recheck.rs`.
 
 use std::time::Duration;
 
@@ -13,8 +14,10 @@ use crate::Audience;
 use crate::doubt::{Cause, Doubt, Remedy};
 use crate::known::{FailedSibling, Statement};
 
-/// Returns false if the region has no nodes, and none that could have returned since its broker was read.
-/// A new node announces its start, but a known one reconnects without notice.
+/// Returns true if the region may have nodes.
+///
+/// A region that is reported as empty still may, if it has disconnected nodes. A new node announces
+/// its start, but a known one reconnects without notice, and may have done so since the last poll.
 pub(crate) fn may_exist(evidence: &Evidence<'_>) -> bool {
     let Evidence { region, observed, .. } = evidence;
     region.report.nodes != Nodes::Absent
@@ -31,7 +34,7 @@ pub(crate) fn may_only_lack_agent(evidence: &Evidence<'_>) -> bool {
         && !evidence.has_answered()
 }
 
-/// Returns what the gateways have reported for the comparison with the region's list.
+/// Returns the gateways' reports on the region's node list, for the comparison with the replies.
 pub(crate) fn statement(Evidence { region, answers, observed, .. }: &Evidence<'_>) -> Statement {
     let report = &region.report;
     let may_have_died = report.is_local && observed.mute_gateway.is_none();
@@ -49,13 +52,14 @@ pub(crate) fn statement(Evidence { region, answers, observed, .. }: &Evidence<'_
     }
 }
 
-/// Returns the doubts about a region that has got the request, if all its nodes are silent.
+/// Returns the doubts about a region that has received the request, if none of its nodes has
+/// replied.
 pub(super) fn doubts(evidence: &Evidence<'_>) -> impl Iterator<Item = Doubt> {
     let doubts = (!evidence.has_answered()).then(|| [wrong_clock(evidence), silence(evidence)]);
     doubts.into_iter().flatten().flatten()
 }
 
-/// Returns a doubt if the clocks differ so much that nodes take the request for expired.
+/// Returns a doubt if the clocks differ so much that nodes discard the request as expired.
 fn wrong_clock(Evidence { region, observed, .. }: &Evidence<'_>) -> Option<Doubt> {
     let clock = region.report.clock?;
     let ahead = clock.earliest.saturating_sub(region.unix);
@@ -75,7 +79,8 @@ fn silence(Evidence { region, observed, .. }: &Evidence<'_>) -> Option<Doubt> {
         Nodes::Absent => None,
         Nodes::Unknown => Some(Doubt::MayBeEmpty),
         Nodes::Present if region.report.is_local => Some(Doubt::Missing(Cause::NoNodeAnswered)),
-        // Receipts have a connection of their own, so on a full line they overtake the replies.
+        // Receipts have a connection of their own, so they overtake replies on a congested link.
+        // The replies may therefore still arrive.
         Nodes::Present => Some(Doubt::Late(Cause::NoNodeAnswered)),
     }
 }

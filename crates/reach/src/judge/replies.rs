@@ -1,8 +1,9 @@
-//! The second question: did all answers of the region return to the client?
+//! The second question: did all replies from the region return to the client?
 //!
-//! The proof is the count of the replies that its gateways have taken or, before that count is due, the
-//! region's attendance. The count is missing for an action, and if one gateway may not answer clients.
-//! The health of the return paths is then used instead.
+//! The proof is the count of the replies that the region's gateways have taken from their broker
+//! or, before that count is due, the region's attendance. There is no count for an action, or if
+//! the gateway that carried the discovery may not answer clients. The health of the return paths is
+//! then used instead.
 
 use antiphon_wire::reach::{Count, Delivery, ObstacleKind, RegionReport};
 
@@ -15,10 +16,12 @@ pub(crate) fn are_proven(Evidence { region, observed, .. }: &Evidence<'_>) -> bo
         if observed.arrivals.mismatch(region.name, shares).is_none())
 }
 
-/// Returns the doubts about the replies of a region that has got the request.
+/// Returns the doubts about the replies of a region that has received the request.
 pub(super) fn doubts(evidence: &Evidence<'_>) -> Vec<Doubt> {
     let report = &evidence.region.report;
     let mut doubts = Vec::from_iter(broker_fault(report));
+    // If the count is kept by a gateway that cannot answer clients, it will never arrive. Use the
+    // fallback, because repeating the discovery may not help.
     let has_mute_gateway = evidence.observed.mute_gateway.is_some();
     match report.count.as_ref().filter(|count| !(has_mute_gateway && **count == Count::Elsewhere)) {
         Some(count) => doubts.extend(against_count(evidence, count)),
@@ -28,8 +31,8 @@ pub(super) fn doubts(evidence: &Evidence<'_>) -> Vec<Doubt> {
     doubts
 }
 
-/// Returns a doubt that holds even if the count matches: a fault of the broker keeps replies from the
-/// gateways, and so from their count.
+/// Returns a doubt that applies even if the count matches. A fault of the broker can keep replies
+/// from reaching any gateway, so that they are missing from the count too.
 pub(super) fn broker_fault(report: &RegionReport) -> Option<Doubt> {
     Some(Doubt::Unproven(Cause::Reported(report.doubt.clone()?), Remedy::None))
 }
@@ -45,7 +48,9 @@ fn against_count(Evidence { region, observed, .. }: &Evidence<'_>, count: &Count
         }
         Count::Taken(shares) => {
             let mismatch = observed.arrivals.mismatch(region.name, shares)?;
-            // A gateway's replies keep their order. Once later ones have arrived, a counted one cannot.
+            // If too few replies have arrived, the rest may be on their way. Otherwise, later
+            // replies have taken the place of counted ones. A gateway's replies keep their order,
+            // so the counted ones are lost, and only a repetition helps.
             let is_short = mismatch.arrived < mismatch.counted;
             let remedy = if is_short { Remedy::AwaitReplies } else { Remedy::Repeat };
             (Cause::LostReplies(mismatch, region.report.loss.clone()), remedy)
@@ -70,7 +75,7 @@ fn silent_carrier(Evidence { region, answers, .. }: &Evidence<'_>) -> Option<Dou
 fn lost_after_receipt(evidence: &Evidence<'_>) -> Option<Doubt> {
     let obstacle = evidence.region.report.obstacle.as_ref()?;
     let is_suspect = obstacle.kind == ObstacleKind::Suspect;
-    // A halt is an obstacle too, but stops no answer. It has no date.
+    // A halt is an obstacle too, but does not block replies. Unlike a loss, it has no start time.
     let stops_answers = is_suspect || obstacle.since.is_some();
     let remedy = if is_suspect { Remedy::AwaitLink } else { Remedy::Repeat };
     (stops_answers && !evidence.has_answered() && !are_proven(evidence))

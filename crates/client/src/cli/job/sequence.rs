@@ -1,4 +1,9 @@
-//! The order in which `req` and `tasks run` work on a job: open, select, begin, store, lend and end.
+//! The steps that `req` and `tasks run` take in each run of a job.
+//!
+//! A run opens the job, collects late results, searches for nodes, and applies the limit. It then
+//! stores the job, sends the requests, and reports what remains. Both commands share this order,
+//! because it protects the job's invariants: above all, the job is stored before the first request
+//! is sent. [`Steps`] has the parts in which the commands differ.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +40,7 @@ pub(in crate::cli) struct Sequence<'a> {
 #[derive(Default)]
 pub(in crate::cli) struct Chosen {
     pub(in crate::cli) found: Found,
-    /// The nodes that were named, and have not answered a ping. They are not asked.
+    /// The nodes that were named, but have not replied to a ping. The action is not sent to them.
     pub(in crate::cli) absent: Vec<Identity>,
     /// With `--wait`, the nodes beyond `--limit`, in the order in which they replace disabled ones.
     pub(in crate::cli) reserve: Vec<Identity>,
@@ -48,7 +53,7 @@ pub(in crate::cli) trait Steps {
         Ok(())
     }
 
-    /// Finds the nodes. It is not called if the job could ask none.
+    /// Finds the nodes. It is not called if the job is idle: see [`Job::is_idle`].
     async fn find(&self, way: Way, session: &mut Session<'_>) -> Result<Chosen, CommandError>;
 
     /// Prepares the selected nodes, from which a named job then takes as many as its limit allows.
@@ -59,7 +64,8 @@ pub(in crate::cli) trait Steps {
         session: &mut Session<'_>,
     ) -> Result<(), CommandError>;
 
-    /// Asks the nodes, of which there may be none, and prints their results.
+    /// Sends the action to the nodes, and prints their results. It is called even if there are no
+    /// nodes.
     async fn act(
         &self,
         chosen: &mut Chosen,
@@ -102,11 +108,13 @@ impl Sequence<'_> {
         if let Some(limit) = limit.filter(|_| !job.is_named()) {
             chosen.found.nodes = limit.apply(chosen.found.nodes, pick);
         }
-        // The nodes of a region that is lost from here on have been asked, or are held back.
+        // Look for a gap before `prepare`. If a region is lost later, its nodes are already known,
+        // and the job records whether each has been asked.
         let has_gap = chosen.found.reach.shortfall.has_gap();
         Box::pin(steps.prepare(&mut chosen, &mut job, session)).await?;
         let has_gap = has_gap || !chosen.absent.is_empty();
-        // The limit of a named job comes last, so that no place goes to a listed node that is offline.
+        // Apply the limit of a named job last, so that listed nodes that are offline do not use it
+        // up.
         chosen.found.nodes = job.choose(chosen.found.nodes, pick);
         chosen.keep_in_reserve(candidates, pick);
 
@@ -128,7 +136,8 @@ impl Sequence<'_> {
 }
 
 impl Chosen {
-    /// Sets the reserve to those of the candidates that could be asked, and are not chosen.
+    /// Keeps the candidates that were not chosen as the reserve, unless they are offline or not
+    /// exported.
     fn keep_in_reserve(&mut self, mut candidates: Vec<Identity>, pick: Pick) {
         if candidates.is_empty() {
             return;
