@@ -141,7 +141,7 @@ impl NodeList {
 
     /// Handles the shutdown event of a node. The node counts as stopped until that is disproved.
     pub fn on_shutdown(&mut self, name: &str, now: Now) {
-        let now = self.steady(now);
+        let now = self.steady_time(now);
         self.schedule.on_event(now.mono);
         // Accept the event even if the node is no longer connected. A node may end its
         // subscriptions first, and send the event only once its running actions have finished.
@@ -159,7 +159,7 @@ impl NodeList {
 
     /// Handles the startup event of a node, which disproves an earlier shutdown event.
     pub fn on_startup(&mut self, name: &str, now: Now) {
-        let now = self.steady(now);
+        let now = self.steady_time(now);
         self.schedule.on_event(now.mono);
         if let Some(node) = self.nodes.get_mut(name)
             && node.notice.kind == NoticeKind::Stopped
@@ -201,7 +201,7 @@ impl NodeList {
     ///
     /// Once the calendar accepts a jump, the dates that this gateway has noted move by the same
     /// amount. Otherwise, a jump ahead would make offline nodes look as if they had left long ago.
-    fn steady(&mut self, now: Now) -> Now {
+    fn steady_time(&mut self, now: Now) -> Now {
         let before = self.calendar.left_at(now);
         let now = self.calendar.steady(now);
         let Some(before) = before.filter(|before| *before != now) else { return now };
@@ -247,7 +247,7 @@ impl NodeList {
     }
 
     /// Interns a profile, so that nodes with equal profiles share one allocation.
-    fn share(&mut self, profile: Profile) -> Arc<Profile> {
+    fn intern_profile(&mut self, profile: Profile) -> Arc<Profile> {
         if let Some(shared) = self.profiles.get(&profile) {
             return Arc::clone(shared);
         }

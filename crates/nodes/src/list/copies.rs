@@ -112,12 +112,12 @@ impl NodeList {
     /// Takes the entries that are better than ours. Returns true if there were any.
     fn take_page(&mut self, page: NodesView, details: &ListDetails, now: Now) -> bool {
         let before = self.version;
-        let date = self.steady(now);
+        let date = self.steady_time(now);
         if !page.nodes.is_empty() {
             self.limit_dates(date.unix);
         }
         for view in &page.nodes {
-            let profile = self.share(profile_in(view, details));
+            let profile = self.intern_profile(profile_in(view, details));
             self.take(&view.name, Node::of_view(view, profile, now.mono), details, now.mono);
         }
         self.read_secs = self.read_secs.max(page.read_secs);

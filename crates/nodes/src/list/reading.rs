@@ -56,14 +56,14 @@ impl NodeList {
     /// Begins a reading.
     pub fn begin(&mut self, now: Now) {
         self.reading += 1;
-        self.begun = self.steady(now);
+        self.begun = self.steady_time(now);
         self.omitted = 0;
         self.schedule.on_begun(now.mono);
     }
 
     /// Adds a node that the current reading shows.
     pub fn found(&mut self, found: &FoundNode<'_>) {
-        let profile = self.share(profile_of(found));
+        let profile = self.intern_profile(profile_of(found));
         let mut new = Node::new(found.name, profile, found.since.as_secs());
         new.connection = found.connection;
         let is_full = self.nodes.len() >= self.nodes_max;
@@ -106,7 +106,7 @@ impl NodeList {
 
     /// Ends a reading. The nodes that it has not shown on their servers are no longer connected.
     pub fn end(&mut self, reading: Reading, now: Now) {
-        let date = self.steady(now);
+        let date = self.steady_time(now);
         self.schedule.on_read(&reading, now.mono);
         let Reading { servers, collectives, has_bridges, failure, cost: _ } = reading;
         let read: BTreeSet<String> = servers.iter().map(|server| server.id.clone()).collect();

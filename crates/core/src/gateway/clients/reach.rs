@@ -53,7 +53,7 @@ impl Gateway {
             let delivery = evidence.deliveries.entry(region).or_insert(Delivery::Pending);
             *delivery = Delivery::Pending.max(delivery.clone());
         }
-        Answering { gateway: self, question, evidence, now }.answer()
+        AnswerBuilder { gateway: self, question, evidence, now }.answer()
     }
 
     /// Returns true if this gateway has a record of the request.
@@ -64,14 +64,14 @@ impl Gateway {
 }
 
 /// The inputs of one answer.
-struct Answering<'a> {
+struct AnswerBuilder<'a> {
     gateway: &'a Gateway,
     question: &'a ReachQuestion,
     evidence: Evidence<'a>,
     now: Now,
 }
 
-impl Answering<'_> {
+impl AnswerBuilder<'_> {
     fn answer(&self) -> ReachAnswer {
         let Self { gateway, question, .. } = *self;
         let mut answer = ReachAnswer {
@@ -91,7 +91,7 @@ impl Answering<'_> {
         if self.is_federated() {
             self.add_federated(&views, &mut answer);
         } else if self.leaves_region() {
-            for view in views.iter().filter(|view| view.gateways > 0 && self.is_meant(view)) {
+            for view in views.iter().filter(|view| view.gateways > 0 && self.is_destination(view)) {
                 answer.regions.insert(view.region.to_string(), self.report(view));
             }
             // A gateway that knows no other region must not look like a complete fabric. If it has
@@ -195,7 +195,7 @@ impl Answering<'_> {
         } else if has(&view.observed) || last.iter().any(|it| it.observed.contains(collective)) {
             Some(Unasked::Observed)
         } else {
-            (!last.is_empty() || !self.may_hold(view)).then_some(Unasked::NotExported)
+            (!last.is_empty() || !self.may_have_collective(view)).then_some(Unasked::NotExported)
         }
     }
 
@@ -229,7 +229,7 @@ impl Answering<'_> {
             }
         }
         for view in views {
-            if named.remove(&view.region) && self.is_meant(view) {
+            if named.remove(&view.region) && self.is_destination(view) {
                 let carried = Some(self.evidence.units.get(&view.region).copied().unwrap_or(0));
                 let report = RegionReport { carried, ..self.report(view) };
                 answer.regions.insert(view.region.to_string(), report);
@@ -245,11 +245,11 @@ impl Answering<'_> {
     }
 
     /// Returns true if a region may have the collective, and our rules let the command go there.
-    fn is_meant(&self, view: &RegionView) -> bool {
-        self.may_hold(view) && (view.ours || !self.is_excluded(&view.region))
+    fn is_destination(&self, view: &RegionView) -> bool {
+        self.may_have_collective(view) && (view.ours || !self.is_excluded(&view.region))
     }
 
-    fn may_hold(&self, view: &RegionView) -> bool {
+    fn may_have_collective(&self, view: &RegionView) -> bool {
         // A gateway may not know the collectives of a region that was lost before it started: peers
         // relay only recent adverts, so it may have the region's topology without its offer. Assume
         // that such a region has the collective, so that the client reports it as missing.

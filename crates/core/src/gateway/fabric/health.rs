@@ -86,7 +86,8 @@ impl Gateway {
         // The only next hop gets the request itself, and the receipt shows that it was alive.
         let first =
             self.view().next_hops(region).filter(|hops| hops.len() == 1).and_then(BTreeSet::first);
-        let others = self.view().on_return_paths(region).filter(|gateway| Some(*gateway) != first);
+        let others =
+            self.view().gateways_on_return_paths(region).filter(|gateway| Some(*gateway) != first);
         for gateway in others.cloned().collect::<Vec<_>>() {
             let peer = self.peers.get_mut(&gateway);
             self.actions.extend(peer.and_then(|peer| peer.ping_now(self.now.mono)));

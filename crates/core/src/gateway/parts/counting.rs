@@ -57,7 +57,9 @@ mod taken;
 
 use std::time::Duration;
 
-use self::{checks::Checks, group::Group, queries::Queries, searches::Searches, taken::Taken};
+use self::{
+    checks::AttendanceChecks, group::Group, queries::Queries, searches::Searches, taken::Taken,
+};
 use crate::{
     CountBody, CountMessage,
     gateway::parts::{nodes::KnownNodes, siblings::Siblings, view::FabricView},
@@ -75,7 +77,7 @@ pub(crate) struct Counting {
     group: Group,
     queries: Queries,
     searches: Searches,
-    checks: Checks,
+    checks: AttendanceChecks,
 }
 
 impl Counting {

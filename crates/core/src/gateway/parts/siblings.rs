@@ -35,7 +35,7 @@ use std::{collections::BTreeSet, num::NonZeroU32, time::Duration};
 
 use self::{
     beacons::{Beacons, is_about_beacons},
-    connections::Pings,
+    connections::BrokerPings,
     joins::NewJoins,
     records::Records,
 };
@@ -53,7 +53,7 @@ pub(crate) struct Siblings {
 
     /// The task that looks for a second cluster. Depends on links, adverts, our broker and beacons.
     clusters: Task,
-    pings: Pings,
+    pings: BrokerPings,
     /// The siblings that were stored before this gateway restarted, and whose ping has no result
     /// yet. Limit: [`crate::Limits::gateways_max`].
     remembered: BTreeSet<GatewayId>,
@@ -79,7 +79,7 @@ impl Siblings {
             beacons: Beacons::new(config, now),
             joins: NewJoins::default(),
             clusters: Task::default(),
-            pings: Pings::default(),
+            pings: BrokerPings::default(),
             remembered: BTreeSet::new(),
             troubles: BrokerTroubles::default(),
             broken_connections: None,

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use super::{
     Counting, LISTEN_MAX,
-    census::{Census, RoundTrip},
+    census::{ReplyCensus, RoundTrip},
 };
 use crate::{
     CountBody, CountMessage, CountQuery, CountReport, Creator, Event, GatewayId, NamesRoute, Now,
@@ -44,7 +44,7 @@ impl Counting {
             estimate: view.round_trip_to(region),
             least: view.least_round_trip_to(region),
         };
-        let census = Census::new(view.now.mono, round_trip);
+        let census = ReplyCensus::new(view.now.mono, round_trip);
         let searches = &mut self.searches;
         searches.open(discovery, &address, view.now.mono);
         searches.add_region(&discovery.request, region, census);
@@ -81,7 +81,7 @@ impl Counting {
             .get(&question.request, now.mono)
             .filter(|search| search.scope == question.scope);
         let census = search.and_then(|search| search.regions.get(region));
-        let tallies = census.into_iter().flat_map(Census::tallies);
+        let tallies = census.into_iter().flat_map(ReplyCensus::tallies);
         tallies.map(|(gateway, tally)| (gateway.to_string(), tally)).collect()
     }
 
@@ -173,18 +173,18 @@ impl Counting {
         let (Some(listen), Some(census)) = (search.listen, search.regions.get_mut(region)) else {
             return Vec::new();
         };
-        let orders = census.order(listen, &reachable, view.now.mono);
+        let due_queries = census.take_due_queries(listen, &reachable, view.now.mono);
         let query = CountQuery {
             address: search.address.clone(),
-            wait: orders.wait,
+            wait: due_queries.wait,
             scope: search.scope.clone(),
         };
-        let queries = orders.gateways.into_iter().map(|to| CountMessage {
+        let queries = due_queries.gateways.into_iter().map(|to| CountMessage {
             from: view.me.gateway.clone(),
             to,
             limit: view.config.limits.hops,
             request: request.clone(),
-            age: orders.age,
+            age: due_queries.age,
             body: CountBody::Query(query.clone()),
         });
         queries.collect()

@@ -55,7 +55,7 @@ use antiphon_wire::{
     reach::{Attendance, ConfirmedServers, Delivery, ReachQuestion, Scope, Senders, Tally},
 };
 
-use super::{Counting, checks::Arrived, searches::Search};
+use super::{Counting, checks::ArrivedDiscovery, searches::Search};
 use crate::{
     Action, AttendanceReport, CountBody, CountMessage, GatewayId, Now, QuestionId, RegionId,
     gateway::parts::{ledger::Ledger, nodes::KnownNodes, view::FabricView},
@@ -63,9 +63,9 @@ use crate::{
 
 /// The calls to the gateways of one region, and their reports.
 #[derive(Debug, Default)]
-pub(super) struct Calls {
+pub(super) struct AttendanceCalls {
     /// Each gateway that was reachable at one of the client's questions. Limit: that of the adverts.
-    parts: BTreeMap<GatewayId, Part>,
+    parts: BTreeMap<GatewayId, GatewayCall>,
     /// True if the discovery may not have arrived in the region. A check there then proves nothing.
     has_failed: bool,
     /// True if this gateway has dropped the discovery, because the region is a site that was away. A
@@ -75,13 +75,13 @@ pub(super) struct Calls {
 
 /// The call to one gateway, and what that gateway has reported.
 #[derive(Debug)]
-struct Part {
+struct GatewayCall {
     is_called: bool,
     attendance: Attendance,
     tally: Option<Tally>,
 }
 
-impl Calls {
+impl AttendanceCalls {
     /// Returns the tallies of known nodes in the reports.
     pub(super) fn tallies(&self) -> impl Iterator<Item = (&GatewayId, Tally)> {
         self.parts.iter().filter_map(|(gateway, part)| Some((gateway, part.tally?)))
@@ -104,7 +104,8 @@ impl Calls {
         delivery: Option<&Delivery>,
     ) -> Vec<GatewayId> {
         for gateway in reachable {
-            let uncalled = Part { is_called: false, attendance: Attendance::Awaited, tally: None };
+            let uncalled =
+                GatewayCall { is_called: false, attendance: Attendance::Awaited, tally: None };
             self.parts.entry(gateway).or_insert(uncalled);
         }
         self.has_failed |= !matches!(delivery, Some(Delivery::Confirmed | Delivery::Pending));
@@ -146,8 +147,9 @@ impl Counting {
     ) -> Vec<CountMessage> {
         let now = view.now.mono;
         if self.checks.result(request, scope, now).is_none() {
-            let discovery = Arrived { request: request.clone(), scope: scope.clone(), from: None };
-            self.checks.want(discovery, now);
+            let discovery =
+                ArrivedDiscovery { request: request.clone(), scope: scope.clone(), from: None };
+            self.checks.enqueue(discovery, now);
         }
         let search = self.searches.get_mut(request);
         let Some(search) = search.filter(|search| search.scope.as_ref() == Some(scope)) else {
@@ -201,8 +203,10 @@ impl Counting {
 
     pub(super) fn on_attendance_call(&mut self, call: &CountMessage, scope: &Scope, now: Duration) {
         let from = Some(call.from.clone());
-        self.checks
-            .want(Arrived { request: call.request.clone(), scope: scope.clone(), from }, now);
+        self.checks.enqueue(
+            ArrivedDiscovery { request: call.request.clone(), scope: scope.clone(), from },
+            now,
+        );
     }
 
     pub(super) fn on_attendance_report(
@@ -242,7 +246,7 @@ impl Counting {
     ) -> Vec<CountMessage> {
         let servers = servers.filter(ConfirmedServers::is_within_limits);
         let served = self.checks.on_checked(check, servers.as_ref(), view.now.mono);
-        let reports = served.into_iter().filter_map(|Arrived { request, scope, from }| {
+        let reports = served.into_iter().filter_map(|ArrivedDiscovery { request, scope, from }| {
             // After a failed check, the client waits for its timeout, and gets a tally with the
             // count.
             let tally = nodes.tally(&scope).filter(|_| servers.is_some());

@@ -15,7 +15,7 @@ use std::{
 
 use antiphon_wire::reach::{COUNT_MARGIN, Count, SenderHash, Senders, Share, Tally};
 
-use super::attendance::Calls;
+use super::attendance::AttendanceCalls;
 use crate::{COUNTED_SIBLINGS_MAX, CountMessage, CountReport, CountedSibling, GatewayId};
 
 /// A query is repeated if its report is late by this time plus two round trips.
@@ -25,11 +25,11 @@ const RETRY: Duration = Duration::from_millis(500);
 const QUICK_ROUNDS: u32 = 16;
 
 /// The gateways of a region to which there is a path.
-pub(super) type Reachable = BTreeSet<GatewayId>;
+pub(super) type ReachableGateways = BTreeSet<GatewayId>;
 
 /// The count of one discovery's replies in one region. Its times are ages of the discovery.
 #[derive(Debug)]
-pub(super) struct Census {
+pub(super) struct ReplyCensus {
     /// The time at which the discovery was sent, on the monotonic clock.
     entered: Duration,
     round_trip: RoundTrip,
@@ -40,13 +40,13 @@ pub(super) struct Census {
     rounds: u32,
     last_round: Duration,
     /// The latest report of each process. Limit: [`COUNTED_SIBLINGS_MAX`]; further ones are ignored.
-    reports: Vec<Received>,
+    reports: Vec<ReceivedReport>,
     /// The nodes whose replies this gateway has refused, by the gateway that took them from the
     /// broker.
     refused: BTreeMap<GatewayId, BTreeSet<SenderHash>>,
     /// True if this gateway has passed on a reply from the region.
     has_passed_reply: bool,
-    pub(super) calls: Calls,
+    pub(super) calls: AttendanceCalls,
 }
 
 /// Two measures of the round-trip time to a region.
@@ -59,7 +59,7 @@ pub(super) struct RoundTrip {
 }
 
 #[derive(Debug)]
-struct Received {
+struct ReceivedReport {
     gateway: GatewayId,
     /// The age for which the report was requested.
     ordered: Duration,
@@ -72,13 +72,13 @@ struct Received {
 /// The queries to send now. Each asks for a report as of `age`, for which its receiver has to
 /// `wait`.
 #[derive(Debug, Default)]
-pub(super) struct Orders {
+pub(super) struct DueQueries {
     pub(super) gateways: Vec<GatewayId>,
     pub(super) age: Duration,
     pub(super) wait: Duration,
 }
 
-impl Census {
+impl ReplyCensus {
     pub(super) fn new(entered: Duration, round_trip: RoundTrip) -> Self {
         Self {
             entered,
@@ -90,7 +90,7 @@ impl Census {
             reports: Vec::new(),
             refused: BTreeMap::new(),
             has_passed_reply: false,
-            calls: Calls::default(),
+            calls: AttendanceCalls::default(),
         }
     }
 
@@ -132,7 +132,7 @@ impl Census {
         });
         if self.reports.len() < COUNTED_SIBLINGS_MAX {
             let arrived = now.saturating_sub(self.entered);
-            self.reports.push(Received {
+            self.reports.push(ReceivedReport {
                 gateway: from.clone(),
                 ordered: *age,
                 arrived,
@@ -143,22 +143,23 @@ impl Census {
 
     /// Returns the queries to send for reports that are missing or late, and records them as sent.
     /// `listen` is the time for which the client listens for replies.
-    pub(super) fn order(
+    pub(super) fn take_due_queries(
         &mut self,
         listen: Duration,
-        reachable: &Reachable,
+        reachable: &ReachableGateways,
         now: Duration,
-    ) -> Orders {
+    ) -> DueQueries {
         let age = now.saturating_sub(self.entered);
         let is_throttled = self.rounds >= QUICK_ROUNDS && age < self.last_round + RETRY;
         if is_throttled || !matches!(self.count(listen, reachable), Count::Awaited(_)) {
-            return Orders::default();
+            return DueQueries::default();
         }
         let due = self.due(listen);
         let next = due.max(whole_millis(age));
         let reports = self.valid_reports(listen);
         let is_missing = |gateway: &&GatewayId| {
-            !reports.has(gateway) || reports.lacking().any(|sibling| sibling.gateway == **gateway)
+            !reports.has(gateway)
+                || reports.unreported_members().any(|sibling| sibling.gateway == **gateway)
         };
         let is_on_its_way = |gateway: &GatewayId| {
             self.ordered.get(gateway).is_some_and(|ordered| {
@@ -180,19 +181,19 @@ impl Census {
             self.last_round = age;
         }
         self.ordered.extend(gateways.iter().map(|gateway| (gateway.clone(), next)));
-        Orders { gateways, age: next, wait: next.saturating_sub(age) }
+        DueQueries { gateways, age: next, wait: next.saturating_sub(age) }
     }
 
     /// Returns the count, or the reason why there is none, for a client that listens for `listen`.
-    pub(super) fn count(&self, listen: Duration, reachable: &Reachable) -> Count {
+    pub(super) fn count(&self, listen: Duration, reachable: &ReachableGateways) -> Count {
         let reports = self.valid_reports(listen);
         if let Some(gap) = reports.gap(reachable) {
             return Count::Failed(gap);
         }
-        if let Some(sibling) = reports.lacking().next() {
+        if let Some(sibling) = reports.unreported_members().next() {
             return Count::Awaited(Some(sibling.gateway.to_string()));
         }
-        if !reports.show_constant_member() {
+        if !reports.show_group_never_empty() {
             // A gateway that has not reported yet may be the one that was a member throughout.
             let silent = reachable.iter().find(|gateway| !reports.has(gateway));
             if silent.is_some() || reports.0.is_empty() {
@@ -206,7 +207,7 @@ impl Census {
         }
         // A gateway that has restarted may have one report for each incarnation.
         let mut sums = BTreeMap::<_, Senders>::new();
-        for Received { gateway, report, .. } in reports.0 {
+        for ReceivedReport { gateway, report, .. } in reports.0 {
             let sum = sums.entry(gateway).or_default();
             *sum = sum.merged(report.senders);
         }
@@ -250,25 +251,26 @@ impl Census {
         whole_millis(just_in_time.max(earliest))
     }
 
-    fn valid_reports(&self, listen: Duration) -> Reports<'_> {
+    fn valid_reports(&self, listen: Duration) -> ValidReports<'_> {
         let due = self.due(listen);
-        let is_valid = |received: &&Received| received.report.has_left || received.ordered >= due;
-        Reports(self.reports.iter().filter(is_valid).collect())
+        let is_valid =
+            |received: &&ReceivedReport| received.report.has_left || received.ordered >= due;
+        ValidReports(self.reports.iter().filter(is_valid).collect())
     }
 }
 
 /// The reports that are final, or were requested for the due time or later. An earlier report would
 /// leave out replies that were still to come.
-struct Reports<'a>(Vec<&'a Received>);
+struct ValidReports<'a>(Vec<&'a ReceivedReport>);
 
-impl Reports<'_> {
+impl ValidReports<'_> {
     fn has(&self, gateway: &GatewayId) -> bool {
         self.0.iter().any(|received| received.gateway == *gateway)
     }
 
     /// Returns the siblings that may have been in the queue group during the search, and have not
     /// reported.
-    fn lacking(&self) -> impl Iterator<Item = &CountedSibling> {
+    fn unreported_members(&self) -> impl Iterator<Item = &CountedSibling> {
         let members = self.0.iter().flat_map(|received| {
             let siblings = received.report.siblings.iter();
             // `None` sorts first, so this includes the siblings that are still members.
@@ -278,13 +280,13 @@ impl Reports<'_> {
     }
 
     /// Returns the reason if no further report can complete the count.
-    fn gap(&self, reachable: &Reachable) -> Option<String> {
+    fn gap(&self, reachable: &ReachableGateways) -> Option<String> {
         if let Some((one, other)) = self.separated_members() {
             return Some(format!(
                 "its gateways {one} and {other} do not hear each other on its broker"
             ));
         }
-        for Received { gateway, arrived, report, .. } in &self.0 {
+        for ReceivedReport { gateway, arrived, report, .. } in &self.0 {
             if report.remembered_for < *arrived {
                 return Some(format!("its gateway {gateway} has not kept its count of answers"));
             }
@@ -292,7 +294,7 @@ impl Reports<'_> {
                 return Some("a gateway lost its broker, so answers may be missing".to_owned());
             }
         }
-        let gone = self.lacking().find(|sibling| {
+        let gone = self.unreported_members().find(|sibling| {
             let is_replaced = self.0.iter().any(|received| {
                 received.gateway == sibling.gateway
                     && Some(received.report.incarnation) > sibling.incarnation
@@ -320,12 +322,12 @@ impl Reports<'_> {
     /// Returns true if the queue group was never empty: a gateway was a member from the start, and
     /// has either stayed or handed over to a chain of successors of which the last has stayed. This
     /// matters because a broker discards replies while the group is empty.
-    fn show_constant_member(&self) -> bool {
+    fn show_group_never_empty(&self) -> bool {
         let members =
             self.0.iter().copied().filter(|received| !received.report.member_for.is_zero());
         let (mut chain, mut later): (Vec<_>, Vec<_>) =
             members.partition(|received| received.report.member_for >= received.arrived);
-        while let Some(Received { report, .. }) = chain.pop() {
+        while let Some(ReceivedReport { report, .. }) = chain.pop() {
             if !report.has_left {
                 return true;
             }
@@ -337,7 +339,7 @@ impl Reports<'_> {
     }
 }
 
-impl Received {
+impl ReceivedReport {
     /// Returns true if the report names the other gateway as a present member of the group.
     fn hears(&self, other: &Self) -> bool {
         let mut siblings = self.report.siblings.iter();

@@ -33,7 +33,7 @@ const RESULTS_MAX: usize = 1024;
 
 /// A discovery that has arrived on our broker.
 #[derive(Clone, Debug)]
-pub(super) struct Arrived {
+pub(super) struct ArrivedDiscovery {
     pub(super) request: RequestId,
     pub(super) scope: Scope,
     /// The gateway that has sent it; `None` if its client is on our broker.
@@ -42,10 +42,10 @@ pub(super) struct Arrived {
 
 /// The discoveries that wait for a check, the check in progress, and the results for local clients.
 #[derive(Debug, Default)]
-pub(super) struct Checks {
+pub(super) struct AttendanceChecks {
     /// The discoveries that need a new check, each with the time of its question.
-    waiting: VecDeque<(Arrived, Duration)>,
-    running: Option<Running>,
+    waiting: VecDeque<(ArrivedDiscovery, Duration)>,
+    running: Option<RunningCheck>,
     /// The number of checks so far, which is also the id of the latest one.
     count: u64,
     /// The time at which the cost of all checks so far will be paid off.
@@ -54,18 +54,18 @@ pub(super) struct Checks {
 }
 
 #[derive(Debug)]
-struct Running {
+struct RunningCheck {
     began: Duration,
-    discoveries: Vec<Arrived>,
+    discoveries: Vec<ArrivedDiscovery>,
 }
 
-impl Checks {
+impl AttendanceChecks {
     /// Queues a discovery for a check that has not begun yet.
-    pub(super) fn want(&mut self, discovery: Arrived, now: Duration) {
+    pub(super) fn enqueue(&mut self, discovery: ArrivedDiscovery, now: Duration) {
         let has_room = self.waiting.len() < WAITING_MAX;
         if discovery.from.is_none() {
             let result = if has_room { Attendance::Awaited } else { Attendance::Unknown };
-            self.keep(&discovery, result, now);
+            self.store_result(&discovery, result, now);
         }
         if has_room {
             self.waiting.push_back((discovery, now));
@@ -100,7 +100,7 @@ impl Checks {
             self.waiting.drain(..).partition(|(discovery, _)| discovery.scope == scope);
         self.waiting = others;
         let discoveries = served.into_iter().map(|(discovery, _)| discovery).collect();
-        self.running = Some(Running { began: now, discoveries });
+        self.running = Some(RunningCheck { began: now, discoveries });
         self.count += 1;
         Some(Action::CheckAttendance { check: QuestionId(self.count), scope })
     }
@@ -111,9 +111,10 @@ impl Checks {
         check: QuestionId,
         servers: Option<&ConfirmedServers>,
         now: Duration,
-    ) -> Vec<Arrived> {
+    ) -> Vec<ArrivedDiscovery> {
         // A result can arrive after its check has timed out, and must not count for the next check.
-        let Some(Running { began, discoveries }) = self.running.take_if(|_| check.0 == self.count)
+        let Some(RunningCheck { began, discoveries }) =
+            self.running.take_if(|_| check.0 == self.count)
         else {
             return Vec::new();
         };
@@ -122,7 +123,7 @@ impl Checks {
         let (own, others): (Vec<_>, _) =
             discoveries.into_iter().partition(|discovery| discovery.from.is_none());
         for discovery in own {
-            self.keep(&discovery, servers.cloned().into(), now);
+            self.store_result(&discovery, servers.cloned().into(), now);
         }
         others
     }
@@ -137,7 +138,7 @@ impl Checks {
         }
     }
 
-    fn keep(&mut self, discovery: &Arrived, result: Attendance, now: Duration) {
+    fn store_result(&mut self, discovery: &ArrivedDiscovery, result: Attendance, now: Duration) {
         let entry = (discovery.scope.clone(), result);
         self.results.insert(discovery.request.to_string(), entry, now + KEEP);
         if self.results.len() > RESULTS_MAX {
@@ -152,32 +153,32 @@ mod tests {
 
     const MILLISECOND: Duration = Duration::from_millis(1);
 
-    fn discovery(number: u32) -> Arrived {
-        Arrived {
+    fn discovery(number: u32) -> ArrivedDiscovery {
+        ArrivedDiscovery {
             request: format!("{number:032x}").parse().unwrap(),
             scope: Scope { collective: "mcollective".parse().unwrap(), agent: None },
             from: None,
         }
     }
 
-    fn result(checks: &Checks, number: u32, now: Duration) -> Attendance {
-        let Arrived { request, scope, .. } = discovery(number);
+    fn result(checks: &AttendanceChecks, number: u32, now: Duration) -> Attendance {
+        let ArrivedDiscovery { request, scope, .. } = discovery(number);
         checks.result(&request, &scope, now).unwrap()
     }
 
-    fn begin(checks: &mut Checks, now: Duration) -> Option<QuestionId> {
+    fn begin(checks: &mut AttendanceChecks, now: Duration) -> Option<QuestionId> {
         let Action::CheckAttendance { check, .. } = checks.advance(now)? else { panic!() };
         Some(check)
     }
 
     #[test]
     fn check_serves_only_discoveries_that_arrived_before_it_began() {
-        let mut checks = Checks::default();
+        let mut checks = AttendanceChecks::default();
         let servers = ConfirmedServers::default();
-        checks.want(discovery(1), Duration::ZERO);
-        checks.want(discovery(2), Duration::ZERO);
+        checks.enqueue(discovery(1), Duration::ZERO);
+        checks.enqueue(discovery(2), Duration::ZERO);
         let first = begin(&mut checks, Duration::ZERO).unwrap();
-        checks.want(discovery(3), MILLISECOND);
+        checks.enqueue(discovery(3), MILLISECOND);
         assert_eq!(begin(&mut checks, MILLISECOND), None, "one at a time");
 
         let now = MILLISECOND * 2;
@@ -191,14 +192,14 @@ mod tests {
 
     #[test]
     fn result_that_comes_too_late_does_not_count_for_the_next_check() {
-        let mut checks = Checks::default();
-        checks.want(discovery(1), Duration::ZERO);
+        let mut checks = AttendanceChecks::default();
+        checks.enqueue(discovery(1), Duration::ZERO);
         let late = begin(&mut checks, Duration::ZERO).unwrap();
         checks.advance(TIMEOUT);
         assert_eq!(result(&checks, 1, TIMEOUT), Attendance::Unknown);
 
         let now = TIMEOUT * BUDGET_FACTOR;
-        checks.want(discovery(2), now);
+        checks.enqueue(discovery(2), now);
         begin(&mut checks, now).unwrap();
         checks.on_checked(late, Some(&ConfirmedServers::default()), now);
 
@@ -208,11 +209,11 @@ mod tests {
     #[test]
     fn flood_keeps_the_servers_busy_for_a_twentieth_of_the_time() {
         let (duration, total) = (MILLISECOND * 100, Duration::from_secs(1000));
-        let mut checks = Checks::default();
+        let mut checks = AttendanceChecks::default();
         let mut busy = Duration::ZERO;
         for number in 0..10_000 {
             let now = duration * number;
-            checks.want(discovery(number), now);
+            checks.enqueue(discovery(number), now);
             if let Some(check) = begin(&mut checks, now) {
                 checks.on_checked(check, None, now + duration);
                 busy += duration;

@@ -8,7 +8,7 @@ use antiphon_wire::{
 };
 use bytes::Bytes;
 
-use super::census::Census;
+use super::census::ReplyCensus;
 use crate::{
     Creator, RegionId, RequestBody,
     model::{expiring_map::ExpiringMap, return_address::ReturnAddress},
@@ -49,7 +49,7 @@ pub(super) struct Search {
     /// The known nodes whose tallies its client wants.
     pub(super) scope: Option<Scope>,
     /// The regions that it was sent to.
-    pub(super) regions: BTreeMap<RegionId, Census>,
+    pub(super) regions: BTreeMap<RegionId, ReplyCensus>,
     refused: usize,
 }
 
@@ -71,7 +71,12 @@ impl Searches {
         }
     }
 
-    pub(super) fn add_region(&mut self, request: &RequestId, region: &RegionId, census: Census) {
+    pub(super) fn add_region(
+        &mut self,
+        request: &RequestId,
+        region: &RegionId,
+        census: ReplyCensus,
+    ) {
         if let Some(search) = self.get_mut(request)
             && !search.regions.contains_key(region)
         {

@@ -18,7 +18,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use super::{Siblings, discoveries::Unproven};
+use super::{Siblings, discoveries::UnprovenDiscoveries};
 use crate::{
     Action, BrokerPing, BrokerTroubles, Config, GatewayId, Incarnation, gateway::task::Task,
 };
@@ -37,7 +37,7 @@ const LIST_LAG_MAX: Duration = Duration::from_secs(30);
 
 /// The state of the pings through the broker.
 #[derive(Debug, Default)]
-pub(super) struct Pings {
+pub(super) struct BrokerPings {
     /// The siblings that count as members of the queue groups if they answer a ping. Limit:
     /// [`crate::Limits::gateways_max`].
     unproven: BTreeSet<GatewayId>,
@@ -51,7 +51,7 @@ pub(super) struct Pings {
 
 /// The state of a sibling according to its link and its adverts, rather than the broker.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Signs {
+pub(crate) struct SiblingStatus {
     /// When it was last heard on its link; `None` without a working link.
     pub(crate) link_heard: Option<Duration>,
     /// True if it advertises a broker, and does not drain.
@@ -64,7 +64,7 @@ pub(crate) struct Signs {
 
 /// The result of [`Siblings::review_watches`].
 #[derive(Debug, Default)]
-pub(crate) struct Review {
+pub(crate) struct ConnectionReview {
     /// The gateways to ping now.
     pub(crate) pings: Vec<GatewayId>,
     pub(crate) troubles: BrokerTroubles,
@@ -79,8 +79,8 @@ pub(crate) struct Review {
 
 /// The state of one gateway's broker connection, as far as beacons and pings show it.
 #[derive(Debug)]
-pub(super) struct Watched {
-    state: State,
+pub(super) struct WatchedConnection {
+    state: ConnectionState,
     /// When it was last heard through the broker, or when the watch began.
     heard: Duration,
     /// True if one of its connections may be in the queue groups; `None` before its first beacon.
@@ -93,7 +93,7 @@ pub(super) struct Watched {
     silent_since: Option<Duration>,
     /// True if its host has closed its link, which shows that the machine has power.
     is_closed_by_host: bool,
-    /// When the broker dropped its connection, if the gateway was in the state [`State::Lost`]
+    /// When the broker dropped its connection, if the gateway was in the state [`ConnectionState::Lost`]
     /// until then.
     dropped_at: Option<Duration>,
     /// True if the broker has found no subscriber for the ping that it is handling.
@@ -101,11 +101,11 @@ pub(super) struct Watched {
     next_ping: Duration,
     /// True if the broker did not have its connection at the last review.
     was_absent: bool,
-    pub(super) discoveries: Unproven,
+    pub(super) discoveries: UnprovenDiscoveries,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum ConnectionState {
     Alive,
     /// It is being pinged. `handled` is when the broker handled the first ping.
     Pinged {
@@ -134,7 +134,7 @@ impl Siblings {
         if !self.watches_connection_of(gateway)
             && self.records.connections_mut().count() < config.limits.gateways_max
         {
-            self.records.enter(gateway).connection = Some(Watched::new(now));
+            self.records.enter(gateway).connection = Some(WatchedConnection::new(now));
         }
     }
 
@@ -152,7 +152,7 @@ impl Siblings {
     pub(super) fn await_proof(&mut self, gateway: &GatewayId, config: &Config) -> bool {
         let is_needed = self.pings.can_ping
             && self.pings.unproven.len() < config.limits.gateways_max
-            && !self.records.connection(gateway).is_some_and(Watched::is_member);
+            && !self.records.connection(gateway).is_some_and(WatchedConnection::is_member);
         if is_needed {
             self.pings.unproven.insert(gateway.clone());
         }
@@ -180,14 +180,14 @@ impl Siblings {
         if let Some(watched) =
             self.records.connection_mut(gateway).filter(|watched| !watched.is_member())
         {
-            *watched = Watched { joined: Some(true), ..Watched::new(now) };
+            *watched = WatchedConnection { joined: Some(true), ..WatchedConnection::new(now) };
             self.pings.task.wake();
         }
     }
 
     /// Pings a sibling that is late on its link, without waiting for its next beacon.
     pub(crate) fn on_late(&mut self, gateway: &GatewayId, now: Duration) {
-        self.change_watch(gateway, Watched::begin_pings);
+        self.change_watch(gateway, WatchedConnection::begin_pings);
         // The callers run after the review of connections, and no further event may follow. So set
         // a deadline, which makes the driver call again.
         if self.records.connection(gateway).is_some() {
@@ -207,7 +207,7 @@ impl Siblings {
             watched.is_closed_by_host = true;
             watched.next_ping = now;
             watched.begin_pings();
-            if let State::Lost { until } = &mut watched.state {
+            if let ConnectionState::Lost { until } = &mut watched.state {
                 // The next ping extends this if the broker still has the connection.
                 *until = now + ANSWER_TIMEOUT;
             }
@@ -228,13 +228,16 @@ impl Siblings {
     /// Returns true if the broker has given a ping to a connection of a gateway that has not answered.
     pub(crate) fn swallows_pings(&self, gateway: &GatewayId) -> bool {
         let state = self.records.connection(gateway).map(|watched| watched.state);
-        matches!(state, Some(State::Pinged { handled: Some(_) } | State::Lost { .. }))
+        matches!(
+            state,
+            Some(ConnectionState::Pinged { handled: Some(_) } | ConnectionState::Lost { .. })
+        )
     }
 
     /// Looks for a dead connection of this gateway, as after a reconnect.
     pub(crate) fn on_reader_lost(&mut self, me: &GatewayId, now: Duration) {
-        self.records.enter(me).connection.get_or_insert_with(|| Watched::new(now));
-        self.change_watch(me, Watched::begin_pings);
+        self.records.enter(me).connection.get_or_insert_with(|| WatchedConnection::new(now));
+        self.change_watch(me, WatchedConnection::begin_pings);
     }
 
     /// Ends the watch of a sibling that shuts down, unless it may leave a connection in the queue groups.
@@ -244,7 +247,7 @@ impl Siblings {
     /// both cases no beacon has shown it outside the groups, so it stays a member until a ping finds no
     /// subscriber.
     pub(super) fn on_process_ending(&mut self, gateway: &GatewayId, now: Duration) {
-        let is_member = self.records.connection(gateway).is_some_and(Watched::is_member);
+        let is_member = self.records.connection(gateway).is_some_and(WatchedConnection::is_member);
         if !(self.pings.can_ping && is_member) && !self.swallows_pings(gateway) {
             return self.end_watch(gateway);
         }
@@ -256,7 +259,7 @@ impl Siblings {
     }
 
     fn end_watch(&mut self, gateway: &GatewayId) {
-        self.change_watch(gateway, |watched| watched.state = State::Gone);
+        self.change_watch(gateway, |watched| watched.state = ConnectionState::Gone);
     }
 
     /// Starts all watches again, because this gateway has heard nothing while it had no broker.
@@ -266,7 +269,7 @@ impl Siblings {
             watched.on_heard(now);
             watched.joined = None;
             watched.incarnation = None;
-            watched.discoveries = Unproven::default();
+            watched.discoveries = UnprovenDiscoveries::default();
         }
         self.pings.task.wake();
     }
@@ -283,8 +286,8 @@ impl Siblings {
         match ping {
             BrokerPing::Subscribed => {
                 self.pings.can_ping = true;
-                self.records.enter(me).connection = Some(Watched::new(now));
-                self.records.connections_mut().for_each(Watched::begin_pings);
+                self.records.enter(me).connection = Some(WatchedConnection::new(now));
+                self.records.connections_mut().for_each(WatchedConnection::begin_pings);
                 self.pings.task.wake();
             }
             // This gateway never answers its own pings, so a second process uses our name. That has
@@ -301,12 +304,12 @@ impl Siblings {
             BrokerPing::NoSubscriber(gateway) if gateway == me && self.swallows_pings(me) => {
                 self.change_watch(me, |watched| {
                     watched.on_no_subscriber();
-                    watched.state = State::Dropped { was_lost: true };
+                    watched.state = ConnectionState::Dropped { was_lost: true };
                 });
             }
             BrokerPing::NoSubscriber(gateway) => {
                 self.pings.unproven.remove(gateway);
-                self.change_watch(gateway, Watched::on_no_subscriber);
+                self.change_watch(gateway, WatchedConnection::on_no_subscriber);
             }
             BrokerPing::Handled(gateway) => {
                 let was_known = self.swallows_pings(me);
@@ -322,18 +325,18 @@ impl Siblings {
     /// report.
     pub(super) fn review_watches(
         &mut self,
-        signs_of: impl Fn(&GatewayId) -> Signs,
+        signs_of: impl Fn(&GatewayId) -> SiblingStatus,
         config: &Config,
         now: Duration,
-    ) -> Review {
-        let mut review = Review::default();
+    ) -> ConnectionReview {
+        let mut review = ConnectionReview::default();
         let mut deadlines = Vec::new();
         self.records.update(|gateway, record| {
             let Some(watched) = &mut record.connection else { return };
             let signs = signs_of(gateway);
             review.has_broken |= watched.advance(signs, config, now);
             review.may_be_split |= watched.review_absence() && watched.takes_messages(signs);
-            if !watched.is_member() || matches!(watched.state, State::Lost { .. }) {
+            if !watched.is_member() || matches!(watched.state, ConnectionState::Lost { .. }) {
                 watched.discoveries.clear();
             }
             if watched.discoveries.take_ping(now) {
@@ -354,7 +357,7 @@ impl Siblings {
             {
                 review.members.push((gateway.clone(), watched.incarnation));
             }
-            if watched.state == State::Alive {
+            if watched.state == ConnectionState::Alive {
                 deadlines.push(watched.beacon_deadline(config));
             } else if watched.needs_pings(signs, now) {
                 if watched.next_ping <= now {
@@ -374,7 +377,7 @@ impl Siblings {
         review
     }
 
-    fn change_watch(&mut self, gateway: &GatewayId, change: impl FnOnce(&mut Watched)) {
+    fn change_watch(&mut self, gateway: &GatewayId, change: impl FnOnce(&mut WatchedConnection)) {
         if let Some(watched) = self.records.connection_mut(gateway) {
             change(watched);
             self.pings.task.wake();
@@ -382,10 +385,10 @@ impl Siblings {
     }
 }
 
-impl Watched {
+impl WatchedConnection {
     fn new(now: Duration) -> Self {
         Self {
-            state: State::Alive,
+            state: ConnectionState::Alive,
             heard: now,
             joined: None,
             earlier_held_until: None,
@@ -396,7 +399,7 @@ impl Watched {
             is_ping_refused: false,
             next_ping: now,
             was_absent: false,
-            discoveries: Unproven::default(),
+            discoveries: UnprovenDiscoveries::default(),
         }
     }
 
@@ -404,23 +407,30 @@ impl Watched {
         self.heard + config.periods.beacon + ANSWER_TIMEOUT
     }
 
-    fn needs_pings(&self, signs: Signs, now: Duration) -> bool {
+    fn needs_pings(&self, signs: SiblingStatus, now: Duration) -> bool {
         match self.state {
-            State::Pinged { .. } | State::Lost { .. } | State::Absent { since: Some(_) } => true,
+            ConnectionState::Pinged { .. }
+            | ConnectionState::Lost { .. }
+            | ConnectionState::Absent { since: Some(_) } => true,
             // A server that was split off may rejoin the cluster with the sibling's connection,
             // dead or alive. The connection then takes replies at once, and no beacon announces
             // that. A closed link does not rule this out, because the fault that split the cluster
             // may have reset the link too.
-            State::Absent { since: None } => {
+            ConnectionState::Absent { since: None } => {
                 (signs.has_broker && self.takes_messages(signs))
                     || self.silent_since.is_some_and(|since| now < since + HELD_MAX)
             }
-            State::Alive | State::Dropped { .. } | State::Gone => false,
+            ConnectionState::Alive | ConnectionState::Dropped { .. } | ConnectionState::Gone => {
+                false
+            }
         }
     }
 
     fn may_be_connected(&self) -> bool {
-        matches!(self.state, State::Alive | State::Pinged { .. } | State::Lost { .. })
+        matches!(
+            self.state,
+            ConnectionState::Alive | ConnectionState::Pinged { .. } | ConnectionState::Lost { .. }
+        )
     }
 
     fn is_member(&self) -> bool {
@@ -432,13 +442,13 @@ impl Watched {
         self.joined != Some(false) && self.may_be_connected()
     }
 
-    fn takes_messages(&self, signs: Signs) -> bool {
+    fn takes_messages(&self, signs: SiblingStatus) -> bool {
         self.joined != Some(false) && !signs.observes
     }
 
     fn on_beacon(&mut self, beacon: &crate::Beacon, now: Duration) {
         let may_be_another_connection = self.incarnation != Some(beacon.incarnation)
-            || matches!(self.state, State::Lost { .. });
+            || matches!(self.state, ConnectionState::Lost { .. });
         if beacon.joined || !self.is_member() {
             self.earlier_held_until = None;
         } else if may_be_another_connection {
@@ -453,7 +463,7 @@ impl Watched {
     }
 
     fn on_heard(&mut self, now: Duration) {
-        self.state = State::Alive;
+        self.state = ConnectionState::Alive;
         self.heard = now;
         self.discoveries.on_heard(now);
     }
@@ -464,8 +474,8 @@ impl Watched {
     }
 
     fn begin_pings(&mut self) {
-        if self.state == State::Alive {
-            self.state = State::Pinged { handled: None };
+        if self.state == ConnectionState::Alive {
+            self.state = ConnectionState::Pinged { handled: None };
         }
     }
 
@@ -476,9 +486,16 @@ impl Watched {
         }
         self.discoveries.on_no_subscriber();
         match self.state {
-            State::Pinged { .. } => self.state = State::Dropped { was_lost: false },
-            State::Lost { .. } => self.state = State::Dropped { was_lost: true },
-            State::Alive | State::Dropped { .. } | State::Absent { .. } | State::Gone => {}
+            ConnectionState::Pinged { .. } => {
+                self.state = ConnectionState::Dropped { was_lost: false }
+            }
+            ConnectionState::Lost { .. } => {
+                self.state = ConnectionState::Dropped { was_lost: true }
+            }
+            ConnectionState::Alive
+            | ConnectionState::Dropped { .. }
+            | ConnectionState::Absent { .. }
+            | ConnectionState::Gone => {}
         }
     }
 
@@ -490,56 +507,69 @@ impl Watched {
         let is_refused = std::mem::take(&mut self.is_ping_refused);
         match self.state {
             // The ping has found a subscriber, so the connection is back.
-            State::Absent { .. } if !is_refused => {
-                self.state = State::Pinged { handled: Some(now) }
+            ConnectionState::Absent { .. } if !is_refused => {
+                self.state = ConnectionState::Pinged { handled: Some(now) }
             }
-            State::Pinged { handled: None } => self.state = State::Pinged { handled: Some(now) },
-            State::Pinged { handled: Some(first) } if now < first + ANSWER_TIMEOUT => {}
-            State::Pinged { .. } | State::Lost { .. } => {
-                self.state = State::Lost { until: now + HELD_MAX };
+            ConnectionState::Pinged { handled: None } => {
+                self.state = ConnectionState::Pinged { handled: Some(now) }
             }
-            State::Alive | State::Dropped { .. } | State::Absent { .. } | State::Gone => {}
+            ConnectionState::Pinged { handled: Some(first) } if now < first + ANSWER_TIMEOUT => {}
+            ConnectionState::Pinged { .. } | ConnectionState::Lost { .. } => {
+                self.state = ConnectionState::Lost { until: now + HELD_MAX };
+            }
+            ConnectionState::Alive
+            | ConnectionState::Dropped { .. }
+            | ConnectionState::Absent { .. }
+            | ConnectionState::Gone => {}
         }
     }
 
     /// Applies timeouts, and changes of the link or adverts. Returns true if the connection has
     /// just ended uncleanly.
-    fn advance(&mut self, signs: Signs, config: &Config, now: Duration) -> bool {
+    fn advance(&mut self, signs: SiblingStatus, config: &Config, now: Duration) -> bool {
         let is_linked = signs.link_heard.is_some();
         let claims_broker = is_linked && signs.has_broker;
         self.silent_since = self.silent_since.filter(|_| !is_linked);
         self.is_closed_by_host &= !is_linked;
         match self.state {
-            State::Alive if self.beacon_deadline(config) <= now => self.begin_pings(),
+            ConnectionState::Alive if self.beacon_deadline(config) <= now => self.begin_pings(),
             // Pings have no result here, so only the link shows what has happened.
-            State::Pinged { handled: None } if self.heard + config.periods.beacon_expiry <= now => {
+            ConnectionState::Pinged { handled: None }
+                if self.heard + config.periods.beacon_expiry <= now =>
+            {
                 if is_linked {
                     self.on_heard(now);
                 } else if self.silent_since.is_some() && self.joined.is_some() {
-                    self.state = State::Lost { until: self.heard + HELD_MAX };
+                    self.state = ConnectionState::Lost { until: self.heard + HELD_MAX };
                 } else {
-                    self.state = State::Gone;
+                    self.state = ConnectionState::Gone;
                 }
             }
-            State::Lost { until } if until <= now => {
-                self.state = State::Gone;
+            ConnectionState::Lost { until } if until <= now => {
+                self.state = ConnectionState::Gone;
                 return self.takes_messages(signs);
             }
-            State::Dropped { was_lost } => {
-                self.state = State::Absent { since: claims_broker.then_some(now) };
+            ConnectionState::Dropped { was_lost } => {
+                self.state = ConnectionState::Absent { since: claims_broker.then_some(now) };
                 self.dropped_at = was_lost.then_some(now);
                 // A sibling that still runs reports the end of its connection itself.
                 let has_died = self.joined.is_some() && !is_linked && !signs.leaves;
                 return (was_lost || has_died) && self.takes_messages(signs);
             }
-            State::Absent { since } => {
-                self.state = State::Absent { since: claims_broker.then(|| since.unwrap_or(now)) };
+            ConnectionState::Absent { since } => {
+                self.state =
+                    ConnectionState::Absent { since: claims_broker.then(|| since.unwrap_or(now)) };
             }
             // Without beacons and pings, only its link shows that it has returned.
-            State::Gone if claims_broker && self.heard + config.periods.beacon_expiry <= now => {
+            ConnectionState::Gone
+                if claims_broker && self.heard + config.periods.beacon_expiry <= now =>
+            {
                 self.on_heard(now);
             }
-            State::Alive | State::Pinged { .. } | State::Lost { .. } | State::Gone => {}
+            ConnectionState::Alive
+            | ConnectionState::Pinged { .. }
+            | ConnectionState::Lost { .. }
+            | ConnectionState::Gone => {}
         }
         false
     }
@@ -548,15 +578,15 @@ impl Watched {
     /// a broker although ours lacks its connection, or that connection has just reappeared.
     fn review_absence(&mut self) -> bool {
         let has_returned = self.was_absent && self.may_be_connected();
-        self.was_absent = matches!(self.state, State::Absent { .. });
-        has_returned || matches!(self.state, State::Absent { since: Some(_) })
+        self.was_absent = matches!(self.state, ConnectionState::Absent { .. });
+        has_returned || matches!(self.state, ConnectionState::Absent { since: Some(_) })
     }
 
     /// Returns the time until which to wait for the node list, if the broker has just dropped a
     /// lost sibling whose whole machine may be down.
-    fn end_of_wait_for_list(&self, signs: Signs, now: Duration) -> Option<Duration> {
+    fn end_of_wait_for_list(&self, signs: SiblingStatus, now: Duration) -> Option<Duration> {
         let end = self.dropped_at? + LIST_LAG_MAX;
-        let may_be_down = matches!(self.state, State::Absent { .. })
+        let may_be_down = matches!(self.state, ConnectionState::Absent { .. })
             && signs.link_heard.is_none()
             && !self.is_closed_by_host;
         (may_be_down && now < end).then_some(end)
@@ -565,28 +595,30 @@ impl Watched {
     fn report(
         &self,
         gateway: &GatewayId,
-        signs: Signs,
+        signs: SiblingStatus,
         awaits_list: bool,
         troubles: &mut BrokerTroubles,
     ) {
         let names = match self.state {
-            State::Lost { .. } if self.takes_messages(signs) => &mut troubles.lost_gateways,
-            State::Absent { .. } if awaits_list && self.takes_messages(signs) => {
+            ConnectionState::Lost { .. } if self.takes_messages(signs) => {
+                &mut troubles.lost_gateways
+            }
+            ConnectionState::Absent { .. } if awaits_list && self.takes_messages(signs) => {
                 &mut troubles.lost_gateways
             }
             // Only a sibling that is still heard on its link shows a split. The link of a frozen
             // process also counts as working until it times out, but nothing arrives on it.
-            State::Absent { since: Some(since) }
+            ConnectionState::Absent { since: Some(since) }
                 if signs.link_heard > Some(since + SPLIT_AFTER) =>
             {
                 &mut troubles.split_gateways
             }
-            State::Alive
-            | State::Pinged { .. }
-            | State::Lost { .. }
-            | State::Dropped { .. }
-            | State::Absent { .. }
-            | State::Gone => return,
+            ConnectionState::Alive
+            | ConnectionState::Pinged { .. }
+            | ConnectionState::Lost { .. }
+            | ConnectionState::Dropped { .. }
+            | ConnectionState::Absent { .. }
+            | ConnectionState::Gone => return,
         };
         if names.len() < BrokerTroubles::NAMES_MAX {
             names.insert(gateway.clone());

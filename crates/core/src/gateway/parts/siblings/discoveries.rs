@@ -18,7 +18,7 @@ const SPACING: Duration = Duration::from_millis(50);
 
 /// The discoveries that are not yet known to have reached the server of one sibling.
 #[derive(Debug, Default)]
-pub(super) struct Unproven {
+pub(super) struct UnprovenDiscoveries {
     /// True if the sibling has answered its last ping. Counts wait only for such a sibling, because
     /// the broker's permissions may deny pings to either gateway.
     answers_pings: bool,
@@ -41,7 +41,7 @@ impl Siblings {
         }
     }
 
-    /// Returns the earliest [`Unproven::since`] of all siblings.
+    /// Returns the earliest [`UnprovenDiscoveries::since`] of all siblings.
     pub(crate) fn first_unproven_discovery(&self) -> Option<Duration> {
         self.records.connections().filter_map(|watched| watched.discoveries.since()).min()
     }
@@ -53,7 +53,7 @@ impl Siblings {
     }
 }
 
-impl Unproven {
+impl UnprovenDiscoveries {
     /// Returns the time of the first discovery whose ping has no result yet.
     pub(super) fn since(&self) -> Option<Duration> {
         self.pinged.or(self.unpinged)

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use super::{clusters::Awaited, connections::Watched};
+use super::{clusters::Awaited, connections::WatchedConnection};
 use crate::{Beacon, GatewayId};
 
 /// The records, by gateway. Limit: [`crate::Limits::gateways_max`] for each field of a record.
@@ -21,7 +21,7 @@ pub(super) struct Record {
     /// The wait for any beacon of a sibling that has a link with us.
     pub(super) awaited: Option<Awaited>,
     /// The state of a sibling's broker connection, or of an earlier one of this gateway.
-    pub(super) connection: Option<Watched>,
+    pub(super) connection: Option<WatchedConnection>,
 }
 
 impl Records {
@@ -46,29 +46,29 @@ impl Records {
         self.0.values().filter_map(|record| record.beacon.as_ref())
     }
 
-    pub(super) fn connection(&self, gateway: &GatewayId) -> Option<&Watched> {
+    pub(super) fn connection(&self, gateway: &GatewayId) -> Option<&WatchedConnection> {
         self.0.get(gateway)?.connection.as_ref()
     }
 
-    pub(super) fn connection_mut(&mut self, gateway: &GatewayId) -> Option<&mut Watched> {
+    pub(super) fn connection_mut(&mut self, gateway: &GatewayId) -> Option<&mut WatchedConnection> {
         self.0.get_mut(gateway)?.connection.as_mut()
     }
 
-    pub(super) fn connections(&self) -> impl Iterator<Item = &Watched> {
+    pub(super) fn connections(&self) -> impl Iterator<Item = &WatchedConnection> {
         self.0.values().filter_map(|record| record.connection.as_ref())
     }
 
     /// Returns the gateways whose connection meets a condition.
     pub(super) fn gateways_with(
         &self,
-        condition: fn(&Watched) -> bool,
+        condition: fn(&WatchedConnection) -> bool,
     ) -> impl Iterator<Item = &GatewayId> {
         let records = self.0.iter();
         let chosen = records.filter(move |(_, it)| it.connection.as_ref().is_some_and(condition));
         chosen.map(|(gateway, _)| gateway)
     }
 
-    pub(super) fn connections_mut(&mut self) -> impl Iterator<Item = &mut Watched> {
+    pub(super) fn connections_mut(&mut self) -> impl Iterator<Item = &mut WatchedConnection> {
         self.0.values_mut().filter_map(|record| record.connection.as_mut())
     }
 }

@@ -7,13 +7,13 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use super::{Siblings, connections::Watched};
+use super::{Siblings, connections::WatchedConnection};
 use crate::{Action, BrokerPing, Config, GatewayId};
 
 impl Siblings {
     /// Returns the siblings that the next start has to ping.
     pub(crate) fn to_remember(&self, me: &GatewayId) -> BTreeSet<GatewayId> {
-        let members = self.records.gateways_with(Watched::may_take_replies);
+        let members = self.records.gateways_with(WatchedConnection::may_take_replies);
         members.chain(&self.remembered).filter(|gateway| *gateway != me).cloned().collect()
     }
 

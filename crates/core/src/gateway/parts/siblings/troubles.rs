@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, num::NonZeroU32};
 
 use super::{
     Siblings,
-    connections::{Review, Signs},
+    connections::{ConnectionReview, SiblingStatus},
 };
 use crate::{
     Action, AdvertDraft, BrokerTroubles, GatewayId, Incarnation, NodeLoss, RegionId,
@@ -56,19 +56,20 @@ impl Siblings {
         let signs_of = |gateway: &GatewayId| {
             let signs = signs(gateway, database, view.peers);
             // Our own advert is about the current connection, and the watch about earlier ones.
-            Signs { has_broker: signs.has_broker && *gateway != view.me.gateway, ..signs }
+            SiblingStatus { has_broker: signs.has_broker && *gateway != view.me.gateway, ..signs }
         };
-        let Review { pings, mut troubles, has_broken, may_be_split, members } = if broker.is_up() {
-            for sibling in database.gateways_of(&view.me.region) {
-                if signs_of(sibling).has_broker {
-                    self.watch(sibling, view.config, now);
+        let ConnectionReview { pings, mut troubles, has_broken, may_be_split, members } =
+            if broker.is_up() {
+                for sibling in database.gateways_of(&view.me.region) {
+                    if signs_of(sibling).has_broker {
+                        self.watch(sibling, view.config, now);
+                    }
                 }
-            }
-            self.review_watches(signs_of, view.config, now)
-        } else {
-            self.pings.task.due = None;
-            Review::default()
-        };
+                self.review_watches(signs_of, view.config, now)
+            } else {
+                self.pings.task.due = None;
+                ConnectionReview::default()
+            };
         actions.extend(pings.into_iter().map(|gateway| Action::PingOnBroker { gateway }));
         troubles.split_servers.clone_from(&self.troubles.split_servers);
         troubles.node_loss = self.troubles.node_loss;
@@ -114,13 +115,13 @@ pub(crate) fn reports_broken_connection(draft: &AdvertDraft, database: &Database
     count.is_some() && known().is_some_and(|(_, known)| known.broken_connections != count)
 }
 
-fn signs(gateway: &GatewayId, database: &Database, peers: &Peers) -> Signs {
+fn signs(gateway: &GatewayId, database: &Database, peers: &Peers) -> SiblingStatus {
     let link = peers.get(gateway).filter(|peer| peer.works()).and_then(|peer| peer.link());
     let link_heard = link.map(|link| link.health.last_heard());
     let Some((_, topology)) = database.topology(gateway) else {
-        return Signs { link_heard, ..Signs::default() };
+        return SiblingStatus { link_heard, ..SiblingStatus::default() };
     };
-    Signs {
+    SiblingStatus {
         link_heard,
         has_broker: topology.broker && topology.state.takes_frames(),
         observes: database.observes(gateway),

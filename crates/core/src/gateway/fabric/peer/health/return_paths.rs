@@ -65,7 +65,7 @@ impl<'a> FabricView<'a> {
         entered: Duration,
         now: Duration,
     ) -> Option<&'a GatewayId> {
-        self.on_return_paths(region).find(|gateway| {
+        self.gateways_on_return_paths(region).find(|gateway| {
             let peer = self.peers.get(gateway);
             peer.is_some_and(|peer| peer.is_overdue(entered, &self.config.periods, now))
                 || self.peers.has_broken_since(gateway, entered)
@@ -74,7 +74,7 @@ impl<'a> FabricView<'a> {
 
     /// Returns the gateways through which a region's replies may return: its own, ours, and those
     /// in the regions of our next hops towards it.
-    pub(crate) fn on_return_paths(
+    pub(crate) fn gateways_on_return_paths(
         self,
         region: &'a RegionId,
     ) -> impl Iterator<Item = &'a GatewayId> {

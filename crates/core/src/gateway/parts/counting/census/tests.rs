@@ -10,15 +10,15 @@ const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-fn both() -> Reachable {
+fn both() -> ReachableGateways {
     ["us-1", "us-2"].map(|name| name.parse().unwrap()).into()
 }
 
 /// Returns a census with a round trip of 100 ms, whose queries are on their way.
-fn ordered() -> Census {
-    let mut census = Census::new(ms(0), RoundTrip { estimate: ms(100), least: ms(100) });
-    let orders = census.order(LISTEN, &both(), ms(20));
-    assert_eq!((orders.gateways.len(), orders.age, orders.wait), (2, DUE, ms(1730)));
+fn ordered() -> ReplyCensus {
+    let mut census = ReplyCensus::new(ms(0), RoundTrip { estimate: ms(100), least: ms(100) });
+    let due_queries = census.take_due_queries(LISTEN, &both(), ms(20));
+    assert_eq!((due_queries.gateways.len(), due_queries.age, due_queries.wait), (2, DUE, ms(1730)));
     census
 }
 
@@ -44,7 +44,7 @@ fn steady(siblings: Vec<CountedSibling>) -> CountReport {
     }
 }
 
-fn receive(census: &mut Census, from: &str, report: &CountReport) {
+fn receive(census: &mut ReplyCensus, from: &str, report: &CountReport) {
     let message = CountMessage {
         from: from.parse().unwrap(),
         to: "eu-1".parse().unwrap(),
@@ -128,7 +128,7 @@ fn count_before_a_late_receipt_is_ordered_again() {
     census.on_confirmed(ms(3000));
 
     assert!(matches!(census.count(LISTEN, &both()), Count::Awaited(_)));
-    assert_eq!(census.order(LISTEN, &both(), ms(3000)).wait, DUE);
+    assert_eq!(census.take_due_queries(LISTEN, &both(), ms(3000)).wait, DUE);
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn nodes_keep_half_of_the_timeout_however_late_the_discovery_arrives() {
     let behind_hub = RoundTrip { estimate: ms(5000), least: ms(0) };
     for round_trip in [direct, lossy, behind_hub] {
         for receipt in (100..5000).step_by(50).map(ms) {
-            let mut census = Census::new(ms(0), round_trip);
+            let mut census = ReplyCensus::new(ms(0), round_trip);
             census.on_confirmed(receipt);
 
             let delivered = receipt.saturating_sub(one_way);
@@ -153,8 +153,8 @@ fn nodes_keep_half_of_the_timeout_however_late_the_discovery_arrives() {
 fn query_is_repeated_only_when_its_report_is_late() {
     let mut census = ordered();
     census.on_confirmed(ms(160));
-    let sent =
-        [160, 2000, 2500, 2600].map(|now| census.order(LISTEN, &both(), ms(now)).gateways.len());
+    let sent = [160, 2000, 2500, 2600]
+        .map(|now| census.take_due_queries(LISTEN, &both(), ms(now)).gateways.len());
     assert_eq!(sent, [0, 0, 2, 0]);
 }
 
@@ -162,7 +162,7 @@ fn query_is_repeated_only_when_its_report_is_late() {
 fn flood_of_questions_causes_few_queries() {
     let mut census = ordered();
     for now in 20..1020 {
-        census.order(LISTEN + ms(now), &both(), ms(now));
+        census.take_due_queries(LISTEN + ms(now), &both(), ms(now));
     }
     assert_eq!(census.rounds, QUICK_ROUNDS + 1);
 }
