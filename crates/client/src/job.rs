@@ -96,7 +96,7 @@ const DATE_MS_MAX: u64 = 253_402_300_799_999;
 /// A job, as one command has opened or created it.
 #[derive(Debug, Default)]
 pub(crate) struct Job {
-    kind: Kind,
+    kind: JobKind,
     /// The header of the stored file that the command has opened.
     header: Option<Header>,
     /// The work of the command. `None` for one that does not act, or does not know its work.
@@ -119,7 +119,7 @@ pub(crate) struct Job {
 
 /// The option with which the command refers to its job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum JobKind {
     /// The command begins a job without a name. It runs even if the job cannot be stored.
     #[default]
     Unnamed,
@@ -133,12 +133,12 @@ pub(crate) enum Kind {
 }
 
 impl Job {
-    pub(crate) fn kind(&self) -> Kind {
+    pub(crate) fn kind(&self) -> JobKind {
         self.kind
     }
 
     pub(crate) fn is_named(&self) -> bool {
-        matches!(self.kind, Kind::Named { .. })
+        matches!(self.kind, JobKind::Named { .. })
     }
 
     /// Returns true if the user has named the job, so that cron may repeat the command: with
@@ -150,7 +150,7 @@ impl Job {
 
     /// Returns true if an earlier command has worked on the job.
     pub(crate) fn has_history(&self) -> bool {
-        matches!(self.kind, Kind::Continued | Kind::Named { is_new: false })
+        matches!(self.kind, JobKind::Continued | JobKind::Named { is_new: false })
     }
 
     pub(crate) fn definition(&self) -> Option<&Definition> {
@@ -206,7 +206,7 @@ impl Job {
     }
 
     /// Removes the nodes that this command would have skipped anyway from a search's missed nodes.
-    pub(crate) fn narrow(&self, missed: &mut Missed) {
+    pub(crate) fn narrow_missed(&self, missed: &mut Missed) {
         missed.retain(|node| !self.excludes_name(node));
         if self.is_named() {
             missed.retain_numbers(|region| self.progress.scope.contains(region));
@@ -228,7 +228,7 @@ impl Job {
 
     /// Leaves out nodes that are online, but to which the command does not apply, for example
     /// because they do not match its filter. Returns them.
-    pub(crate) fn settle(
+    pub(crate) fn leave_out_inapplicable(
         &mut self,
         nodes: &BTreeSet<String>,
         reason: Reason,
@@ -256,7 +256,7 @@ impl Job {
 
     /// Stores the regions of the nodes that are still open, so that they can be dismissed with their region.
     /// A job with a name also stores those of the command's other nodes, to report where they are done.
-    pub(crate) fn locate<'a>(
+    pub(crate) fn store_regions<'a>(
         &mut self,
         region_of: impl Fn(&str) -> Option<&'a str>,
     ) -> Result<(), JobError> {
@@ -360,7 +360,7 @@ impl Job {
                 // An unnamed job continues without its file. The file must then be removed, because
                 // it would show nodes as missed that have since received the action, and `--except`
                 // would send it again.
-                Err(error) if self.kind == Kind::Unnamed => {
+                Err(error) if self.kind == JobKind::Unnamed => {
                     self.file.take().map_or(Ok(()), JobFile::remove).map_err(|_| error)?;
                 }
                 Err(error) => return Err(error),

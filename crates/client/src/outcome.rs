@@ -23,7 +23,7 @@ use antiphon_errors::Exit;
 pub(crate) use steps::{Detail, end_of_hold, steps, undos};
 pub use verdict::Verdict;
 
-use crate::job::{Job, Kind, Standing, State};
+use crate::job::{Job, JobKind, Standing, State};
 use crate::shortfall::Shortfall;
 
 /// The facts with which a command ends.
@@ -168,7 +168,7 @@ impl Ending<'_> {
         has(State::Silent)
             || job.has_unreported_task()
             || (is_playbook
-                && job.kind() == Kind::Continued
+                && job.kind() == JobKind::Continued
                 && ([State::Failed, State::Undone, State::Passed].into_iter().any(has)
                     || job.progress().done_but_not_undone() > 0))
     }

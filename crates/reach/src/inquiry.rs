@@ -19,8 +19,8 @@ use self::attempt::{Attempt, DOUBT_WAIT, FIRST_ANSWER_WAIT, LEAD, OVERTIME_MAX};
 use self::early_end::EarlyEnd;
 use crate::answers::Received;
 use crate::arrivals::Arrivals;
-use crate::judge::Observed;
-use crate::known::{Expected, KnownNodes};
+use crate::judge::ClientObservations;
+use crate::known::{ExpectedNodes, KnownNodes};
 use crate::{
     Arrival, Asker, Audience, Dialogue, Finding, Gateways, Judgement, Origin, Sent, Silence, Step,
     Thoroughness, WINDOW,
@@ -40,7 +40,7 @@ const REGIONS_MAX: usize = 16_384;
 #[derive(Debug)]
 pub struct Inquiry {
     asker: Asker,
-    observed: Observed,
+    observed: ClientObservations,
     has_tested_for_wildcard: bool,
     /// The meaning of a question that gets no response at all.
     timeout_cause: Silence,
@@ -60,14 +60,14 @@ impl Inquiry {
     /// Begins the questions about a request that has been published.
     pub fn new(asker: Asker, audience: Audience, sent: Sent, now: Duration) -> Self {
         Self {
-            observed: Observed {
+            observed: ClientObservations {
                 audience,
                 kind: sent.kind,
                 sent_at: sent.at,
                 allow_missing: asker.allow_missing.clone(),
                 ttl: asker.ttl,
                 is_federated: !asker.federations.is_empty(),
-                ..Observed::default()
+                ..ClientObservations::default()
             },
             has_tested_for_wildcard: false,
             timeout_cause: Silence::TimedOut,
@@ -84,7 +84,7 @@ impl Inquiry {
     /// Returns the inquiry, which now also compares the replies with the known nodes in a scope.
     pub(crate) fn comparing(mut self, scope: Scope, thoroughness: Thoroughness) -> Self {
         let is_filtered = self.observed.audience == Audience::Selected;
-        let expected = if is_filtered { Expected::Matching } else { Expected::All };
+        let expected = if is_filtered { ExpectedNodes::Matching } else { ExpectedNodes::All };
         self.known = Some(KnownNodes::new(scope, expected, thoroughness));
         self.observed.is_strict = thoroughness == Thoroughness::Strict;
         self
@@ -267,9 +267,9 @@ impl Inquiry {
         }
         let awaits_replies = attempt.awaits_replies(judgement, &self.observed.arrivals, now);
         let awaited = if awaits_replies { judgement.awaited_regions() } else { BTreeSet::new() };
-        let statements = judgement.statements();
-        known.fetch_names(&statements, &awaited, attempt.patience(), now);
-        let awaits_tally = known.awaits_tally(&statements) && now < attempt.end() + TALLY_WAIT;
+        let list_reports = judgement.list_reports();
+        known.fetch_names(&list_reports, &awaited, attempt.patience(), now);
+        let awaits_tally = known.awaits_tally(&list_reports) && now < attempt.end() + TALLY_WAIT;
         let poll = awaits_tally.then(|| attempt.next_poll(attempt.end()));
         match known.next_question().into_iter().chain(poll).min() {
             Some(due) if due <= now => Step::Ask,
@@ -326,7 +326,7 @@ impl Inquiry {
         self.observed.mute_gateway = mute.map(|sibling| sibling.gateway.clone());
         let judgement = Judgement::new(answers, &self.observed, sent.messages);
         if let Some(known) = &mut self.known {
-            known.update(&judgement.statements());
+            known.update(&judgement.list_reports());
         }
         judgement
     }

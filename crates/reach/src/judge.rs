@@ -42,7 +42,7 @@ use crate::{Audience, RequestKind, allows};
 
 /// The facts about a request that the client knows by itself, without asking a gateway.
 #[derive(Debug, Default)]
-pub(crate) struct Observed {
+pub(crate) struct ClientObservations {
     pub(crate) audience: Audience,
     pub(crate) kind: RequestKind,
     /// The time at which the request's last batch was sent. For a repeated discovery, it remains
@@ -67,7 +67,7 @@ pub(crate) struct Observed {
     pub(crate) mute_gateway: Option<String>,
 }
 
-impl Observed {
+impl ClientObservations {
     /// Returns true if Choria's Federation Broker runs beside the gateways. Its replies name no region.
     pub(crate) fn has_federation_broker(&self) -> bool {
         self.is_federated && self.has_local_reply
@@ -75,15 +75,15 @@ impl Observed {
 }
 
 /// Everything that is known about a request in one region.
-pub(crate) struct Evidence<'a> {
+pub(crate) struct RegionEvidence<'a> {
     pub(crate) region: Region<'a>,
     pub(crate) answers: &'a Answers,
-    pub(crate) observed: &'a Observed,
+    pub(crate) observed: &'a ClientObservations,
     /// The number of the request's messages that each region should get.
     pub(crate) messages: u64,
 }
 
-impl Evidence<'_> {
+impl RegionEvidence<'_> {
     /// Returns the doubts of all three questions. Without any, the region is reached.
     pub(crate) fn doubts(&self) -> Vec<Doubt> {
         let Region { name, report, .. } = &self.region;

@@ -12,8 +12,8 @@ use antiphon_wire::reach::{Delivery, ObstacleKind, RegionReport, Unasked};
 
 use crate::answers::Answers;
 use crate::doubt::{Cause, Doubt, Remedy};
-use crate::judge::{Evidence, Observed, delivery, nodes, replies};
-use crate::known::{Comparison, KnownNodes, Statement};
+use crate::judge::{ClientObservations, RegionEvidence, delivery, nodes, replies};
+use crate::known::{KnownNodes, ListComparison, ListReport};
 use crate::{INTERRUPTED, Missing, MissingRegion};
 
 /// The reason why gateways that are cut off cannot know which regions are missing.
@@ -59,8 +59,8 @@ struct Row {
     /// A name under which a ping gets only to this region.
     federation: Option<Cluster>,
     /// The gateways' statements about its nodes, if the request has to get there.
-    statement: Option<Statement>,
-    comparison: Comparison,
+    list_report: Option<ListReport>,
+    comparison: ListComparison,
 }
 
 /// The reason why a request has to get to a region, or does not.
@@ -134,14 +134,17 @@ impl From<Prediction> for Judgement {
 
 impl Judgement {
     /// Judges a request that consists of this number of messages.
-    pub(crate) fn new(answers: &Answers, observed: &Observed, messages: u64) -> Self {
+    pub(crate) fn new(answers: &Answers, observed: &ClientObservations, messages: u64) -> Self {
         let ranked = answers.ranked();
         let excluded = answers
             .excluded_regions()
             .into_iter()
             .map(|name| (name, Row { role: Role::Excluded, ..Row::default() }));
         let reported = answers.regions().map(|region| {
-            (region.name.to_owned(), Row::new(&Evidence { region, answers, observed, messages }))
+            (
+                region.name.to_owned(),
+                Row::new(&RegionEvidence { region, answers, observed, messages }),
+            )
         });
         let mut judgement = Self {
             rows: excluded.chain(reported).collect(),
@@ -186,8 +189,8 @@ impl Judgement {
     /// Adds the missed nodes, and the doubt about a region with a dead gateway.
     pub(crate) fn compare_with(&mut self, known: &KnownNodes) {
         for (name, row) in &mut self.rows {
-            let Some(statement) = &row.statement else { continue };
-            row.comparison = known.compare(name, statement);
+            let Some(list_report) = &row.list_report else { continue };
+            row.comparison = known.compare(name, list_report);
             // A list shows which nodes have the agent, so a further ping would add nothing.
             row.is_silent &= row.comparison.is_unlisted;
             if let Some(gateway) = row.comparison.dead_sibling.clone() {
@@ -218,7 +221,7 @@ impl Judgement {
         self.rows.entry(region).or_default().doubts.insert(Stage::Recheck, doubts);
     }
 
-    fn add_unasked(&mut self, answers: &Answers, observed: &Observed) {
+    fn add_unasked(&mut self, answers: &Answers, observed: &ClientObservations) {
         for (name, reason) in answers.unasked_regions() {
             let row = self.rows.entry(name).or_default();
             row.unasked = Some(reason);
@@ -236,7 +239,7 @@ impl Judgement {
 
 impl Row {
     /// Judges a region on which the gateways have reported.
-    fn new(evidence: &Evidence<'_>) -> Self {
+    fn new(evidence: &RegionEvidence<'_>) -> Self {
         let report = &evidence.region.report;
         let mut row = Self {
             role: Role::NotNeeded,
@@ -251,12 +254,13 @@ impl Row {
         }
         if row.is_observed && !evidence.observed.is_strict {
             row.role = Role::Informative;
-            row.statement = Some(Statement { failed_sibling: None, ..nodes::statement(evidence) });
+            row.list_report =
+                Some(ListReport { failed_sibling: None, ..nodes::list_report(evidence) });
             return row;
         }
         let doubts = evidence.doubts();
         let remedy = doubts.first().and_then(Doubt::remedy).filter(|_| !evidence.is_given_up());
-        row.statement = Some(nodes::statement(evidence));
+        row.list_report = Some(nodes::list_report(evidence));
         row.is_silent = doubts.is_empty() && nodes::may_only_lack_agent(evidence);
         if nodes::may_exist(evidence) {
             row.role = Role::Addressed;

@@ -49,15 +49,15 @@ const OPEN_FETCHES_MAX: usize = 16;
 const NAMES_MAX: usize = 1_000_000;
 
 /// The reports on the node lists of all addressed regions, by region.
-pub(crate) type Statements<'a> = BTreeMap<&'a str, &'a Statement>;
+pub(crate) type ListReports<'a> = BTreeMap<&'a str, &'a ListReport>;
 
 /// The gateways' reports on the node list of one region.
 #[derive(Debug)]
-pub(crate) struct Statement {
+pub(crate) struct ListReport {
     /// True if the region's replies reach the client without passing a gateway, and so name no
     /// region.
     pub(crate) is_local: bool,
-    pub(crate) tallies: Vec<(Source, Tally)>,
+    pub(crate) tallies: Vec<(ListSource, Tally)>,
     /// True if the region is in doubt whatever its count shows, and the count, which brings the
     /// tallies, is still awaited.
     pub(crate) is_tally_late: bool,
@@ -66,12 +66,12 @@ pub(crate) struct Statement {
     pub(crate) failed_sibling: Option<FailedSibling>,
 }
 
-impl Statement {
+impl ListReport {
     /// Returns true if the region has a list, and every copy is complete and has this number of
     /// connected nodes.
     pub(crate) fn lists_exactly(&self, connected: u64) -> bool {
         let fits =
-            |(_, tally): &(Source, Tally)| !tally.is_partial && tally.connected() == connected;
+            |(_, tally): &(ListSource, Tally)| !tally.is_partial && tally.connected() == connected;
         !self.tallies.is_empty() && self.tallies.iter().all(fits)
     }
 }
@@ -87,7 +87,7 @@ pub(crate) struct FailedSibling {
 
 /// The result of comparing the replies of one region with its lists.
 #[derive(Debug, Default)]
-pub(crate) struct Comparison {
+pub(crate) struct ListComparison {
     pub(crate) missed: MissedNodes,
     /// True if the region has shown no list of all its nodes.
     pub(crate) is_unlisted: bool,
@@ -100,14 +100,14 @@ pub(crate) struct Comparison {
 /// The address of one copy of a list: the `gateway` that has it, and the gateway on the client's
 /// broker `via` which the client asks. See [`NamesQuestion`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Source {
+pub(crate) struct ListSource {
     pub(crate) via: String,
     pub(crate) gateway: String,
 }
 
 /// The known nodes that should answer a discovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Expected {
+pub(crate) enum ExpectedNodes {
     /// All in the scope.
     All,
     /// Only those that match a filter, so the silence of a connected node shows nothing.
@@ -120,13 +120,13 @@ pub(crate) struct KnownNodes {
     scope: Scope,
     thoroughness: Thoroughness,
     replies: Replies,
-    regions: BTreeMap<String, Region>,
+    regions: BTreeMap<String, RegionLists>,
     questions: u32,
     names: usize,
 }
 
 #[derive(Debug, Default)]
-struct Region {
+struct RegionLists {
     is_local: bool,
     lists: Vec<List>,
 }
@@ -134,7 +134,7 @@ struct Region {
 /// The nodes that have replied. The driver limits their number.
 #[derive(Debug)]
 struct Replies {
-    expected: Expected,
+    expected: ExpectedNodes,
     /// The time of each node's first reply, from whichever region.
     first: BTreeMap<SenderHash, Duration>,
     local: RegionReplies,
@@ -150,7 +150,7 @@ struct RegionReplies {
 }
 
 impl KnownNodes {
-    pub(crate) fn new(scope: Scope, expected: Expected, thoroughness: Thoroughness) -> Self {
+    pub(crate) fn new(scope: Scope, expected: ExpectedNodes, thoroughness: Thoroughness) -> Self {
         let replies = Replies::new(expected);
         Self { scope, thoroughness, replies, regions: BTreeMap::new(), questions: 0, names: 0 }
     }
@@ -207,11 +207,11 @@ impl KnownNodes {
     }
 
     /// Stores the latest tallies. A region without any keeps those of an earlier ping.
-    pub(crate) fn update(&mut self, statements: &Statements<'_>) {
-        for (&name, statement) in statements {
+    pub(crate) fn update(&mut self, list_reports: &ListReports<'_>) {
+        for (&name, list_report) in list_reports {
             let has_room = self.regions.len() < REGIONS_MAX || self.regions.contains_key(name);
-            if has_room && !statement.tallies.is_empty() {
-                self.regions.entry(name.to_owned()).or_default().update(statement);
+            if has_room && !list_report.tallies.is_empty() {
+                self.regions.entry(name.to_owned()).or_default().update(list_report);
             }
         }
     }
@@ -220,20 +220,20 @@ impl KnownNodes {
     /// those whose replies are `awaited`. Gives up fetches that have made no progress within `patience`.
     pub(crate) fn fetch_names(
         &mut self,
-        statements: &Statements<'_>,
+        list_reports: &ListReports<'_>,
         awaited: &BTreeSet<String>,
         patience: Duration,
         now: Duration,
     ) {
         self.fetches_mut().for_each(|fetch| fetch.expire(now));
         let mut open = self.fetches_mut().filter(|fetch| fetch.due().is_some()).count();
-        for (&name, statement) in statements {
+        for (&name, list_report) in list_reports {
             let Some(region) = self.regions.get_mut(name) else { continue };
             // A remote region reveals names only after one of its nodes has replied, because that
             // shows that it accepts the caller.
             let Some(replies) = self.replies.of(name, region) else { continue };
             let needs_names =
-                self.thoroughness != Thoroughness::Numbers || statement.failed_sibling.is_some();
+                self.thoroughness != Thoroughness::Numbers || list_report.failed_sibling.is_some();
             if !needs_names || awaited.contains(name) {
                 continue;
             }
@@ -243,7 +243,7 @@ impl KnownNodes {
                     return;
                 }
                 open += 1;
-                let digest = (answered.expected == Expected::All)
+                let digest = (answered.expected == ExpectedNodes::All)
                     .then(|| Digest::of(replies.nodes.iter().copied()));
                 let query = NamesQuery { scope: self.scope.clone(), answered: digest, after: None };
                 list.begin_fetch(Fetch::new(query, patience, now), &answered);
@@ -252,9 +252,9 @@ impl KnownNodes {
     }
 
     /// Returns true if names are wanted of a region whose tally may be on its way.
-    pub(crate) fn awaits_tally(&self, statements: &Statements<'_>) -> bool {
+    pub(crate) fn awaits_tally(&self, list_reports: &ListReports<'_>) -> bool {
         self.thoroughness != Thoroughness::Numbers
-            && statements.values().any(|statement| statement.is_tally_late)
+            && list_reports.values().any(|list_report| list_report.is_tally_late)
     }
 
     /// Returns the time of the next question for names, or `None` if no names are awaited.
@@ -282,7 +282,7 @@ impl KnownNodes {
         if self.thoroughness == Thoroughness::Numbers {
             return None;
         }
-        let of_region = |(name, region): (&String, &Region)| {
+        let of_region = |(name, region): (&String, &RegionLists)| {
             let answered = self.replies.answered(name, region);
             region.lists.iter().filter_map(|list| list.progress(&answered)).max()
         };
@@ -290,19 +290,19 @@ impl KnownNodes {
     }
 
     /// Compares the replies of a region with its lists.
-    pub(crate) fn compare(&self, name: &str, statement: &Statement) -> Comparison {
-        let without_list = Region::default();
+    pub(crate) fn compare(&self, name: &str, list_report: &ListReport) -> ListComparison {
+        let without_list = RegionLists::default();
         let region = self.regions.get(name).unwrap_or(&without_list);
         let answered = self.replies.answered(name, region);
         let missed = if region.lists.is_empty() {
-            MissedNodes { unnamed_disconnected: statement.disconnected, ..MissedNodes::default() }
+            MissedNodes { unnamed_disconnected: list_report.disconnected, ..MissedNodes::default() }
         } else {
             list::missed(&region.lists, &answered)
         };
         let is_unlisted = !region.lists.iter().any(List::is_whole);
-        let sibling = statement.failed_sibling.as_ref();
+        let sibling = list_report.failed_sibling.as_ref();
         let is_lost = sibling.is_some_and(|sibling| sibling.is_lost);
-        let needs_companion = is_lost && answered.expected == Expected::Matching;
+        let needs_companion = is_lost && answered.expected == ExpectedNodes::Matching;
         // If the sibling is reported as lost, doubt the region unless the lists prove that no
         // server is missing. A sibling that is only silent may just be busy. In that case, doubt
         // the region only if at least half of the nodes of one server are silent too.
@@ -311,7 +311,7 @@ impl KnownNodes {
             .filter(|_| !needs_companion)
             .filter(|_| (is_lost && is_unlisted) || region.lists.iter().any(lacks_a_server))
             .map(|sibling| sibling.gateway.clone());
-        Comparison { missed, is_unlisted, dead_sibling, needs_companion }
+        ListComparison { missed, is_unlisted, dead_sibling, needs_companion }
     }
 
     fn lists_mut(&mut self) -> impl Iterator<Item = &mut List> {
@@ -323,13 +323,13 @@ impl KnownNodes {
     }
 }
 
-impl Region {
-    fn update(&mut self, statement: &Statement) {
-        self.is_local = statement.is_local;
+impl RegionLists {
+    fn update(&mut self, list_report: &ListReport) {
+        self.is_local = list_report.is_local;
         // In a large region, tallies change all the time. Keep the lists whose names are fetched or
         // being fetched, or the client would start again with every new tally.
         self.lists.retain(|list| list.fetch().is_some());
-        for (source, tally) in &statement.tallies {
+        for (source, tally) in &list_report.tallies {
             let is_known = self.lists.iter_mut().any(|list| list.adopt(source, tally));
             if !is_known && self.lists.len() < LISTS_MAX {
                 self.lists.push(List::new(source.clone(), *tally));
@@ -339,7 +339,7 @@ impl Region {
 }
 
 impl Replies {
-    fn new(expected: Expected) -> Self {
+    fn new(expected: ExpectedNodes) -> Self {
         Self {
             expected,
             first: BTreeMap::new(),
@@ -366,11 +366,11 @@ impl Replies {
         is_new
     }
 
-    fn of(&self, name: &str, region: &Region) -> Option<&RegionReplies> {
+    fn of(&self, name: &str, region: &RegionLists) -> Option<&RegionReplies> {
         if region.is_local { Some(&self.local) } else { self.remote.get(name) }
     }
 
-    fn answered(&self, name: &str, region: &Region) -> Answered<'_> {
+    fn answered(&self, name: &str, region: &RegionLists) -> Answered<'_> {
         let replies = self.of(name, region);
         Answered {
             expected: self.expected,

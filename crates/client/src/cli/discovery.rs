@@ -58,8 +58,8 @@ pub struct DiscoveryArgs {
     pub folder: PathBuf,
 }
 
-/// The way in which nodes are found.
-pub(super) struct Way {
+/// The method by which a command finds its nodes.
+pub(super) struct DiscoveryMethod {
     /// The name of the discovery method.
     pub(super) method: String,
     /// The source that names the nodes. `None` if only a broadcast finds them.
@@ -79,7 +79,7 @@ enum JobRun {
     Later,
 }
 
-impl Way {
+impl DiscoveryMethod {
     /// Returns true if the nodes themselves are asked. Sources that ignore the filter only name
     /// nodes, of which those count that match it.
     pub(super) fn asks_nodes(&self, wanted: &Wanted) -> bool {
@@ -148,18 +148,18 @@ impl DiscoveryArgs {
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
-        let way = self.way_in(wanted, session)?;
+        let way = self.choose_method_in(wanted, session)?;
         self.follow(way, wanted, session).await
     }
 
-    /// Restricts a way to the part of the fleet that a job still needs.
+    /// Restricts a discovery method to the part of the fleet that a job still needs.
     pub(super) async fn for_job(
         &self,
-        mut way: Way,
+        mut way: DiscoveryMethod,
         job: &Job,
         client: &mut Client,
         wanted: &Wanted,
-    ) -> Result<Way, CommandError> {
+    ) -> Result<DiscoveryMethod, CommandError> {
         if job.is_named() {
             way.job_run = if job.has_history() { JobRun::Later } else { JobRun::First };
         }
@@ -183,14 +183,14 @@ impl DiscoveryArgs {
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<(Found, Vec<Identity>), CommandError> {
-        let way = self.way_in(wanted, session)?;
+        let way = self.choose_method_in(wanted, session)?;
         self.follow_to_answering(way, wanted, session).await
     }
 
-    /// Does the same as [`Self::answering_nodes`] in a way that [`way`](Self::way) returned.
+    /// Does the same as [`Self::answering_nodes`] with a method from [`Self::choose_method`].
     pub(super) async fn follow_to_answering(
         &self,
-        way: Way,
+        way: DiscoveryMethod,
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<(Found, Vec<Identity>), CommandError> {
@@ -210,21 +210,25 @@ impl DiscoveryArgs {
         Ok((found, silent))
     }
 
-    /// Returns the [`way`](Self::way) for the configuration of a session's client.
-    pub(super) fn way_in(
+    /// Calls [`Self::choose_method`] with the configuration of a session's client.
+    pub(super) fn choose_method_in(
         &self,
         wanted: &Wanted,
         Session { client, console, .. }: &mut Session<'_>,
-    ) -> Result<Way, CommandError> {
+    ) -> Result<DiscoveryMethod, CommandError> {
         match from_job(client) {
-            Some(name) => self.way_from_job(name, wanted),
-            None => self.way(&client.config, &client.sources, wanted, console),
+            Some(name) => self.method_from_job(name, wanted),
+            None => self.choose_method(&client.config, &client.sources, wanted, console),
         }
     }
 
-    /// Returns the way of `--from-job`, which replaces the configured method. Fails if an option names
+    /// Returns the method for `--from-job`, which replaces the configured method. Fails if an option names
     /// another source of nodes.
-    fn way_from_job(&self, name: &str, wanted: &Wanted) -> Result<Way, CommandError> {
+    fn method_from_job(
+        &self,
+        name: &str,
+        wanted: &Wanted,
+    ) -> Result<DiscoveryMethod, CommandError> {
         let has_group = wanted.written.identity.iter().any(|name| name.starts_with(GROUP));
         let others = [
             ("--nodes", self.nodes.is_some()),
@@ -240,7 +244,7 @@ impl DiscoveryArgs {
             return Err(CommandError::Option { option: FROM_JOB, problem });
         }
         let source = Some(Source::Job { name: name.to_owned(), nodes: Vec::new() });
-        Ok(Way {
+        Ok(DiscoveryMethod {
             method: "job".to_owned(),
             source,
             revisit: Revisit::default(),
@@ -248,15 +252,15 @@ impl DiscoveryArgs {
         })
     }
 
-    /// Returns the way in which nodes are found. A list of nodes takes precedence over all other
+    /// Returns the discovery method to use. A list of nodes takes precedence over all other
     /// settings.
-    pub(super) fn way(
+    pub(super) fn choose_method(
         &self,
         config: &Config,
         sources: &SourceSettings,
         wanted: &Wanted,
         console: &mut Console,
-    ) -> Result<Way, CommandError> {
+    ) -> Result<DiscoveryMethod, CommandError> {
         let name = match (&self.nodes, &self.query, &self.method) {
             (Some(_), _, _) => "flatfile",
             (None, Some(_), None) => "puppetdb",
@@ -300,7 +304,7 @@ impl DiscoveryArgs {
             other => return Err(CommandError::Method { method: other.to_owned() }),
         };
         self.check_options(name, &options)?;
-        Ok(Way {
+        Ok(DiscoveryMethod {
             method: name.to_owned(),
             source,
             revisit: Revisit::default(),

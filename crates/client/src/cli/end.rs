@@ -50,8 +50,9 @@ pub(super) fn with_job<E>(
     let client = &*session.client;
     let missed = shortfall.missed.regions_by_node();
     let own = |node: &str| client.gateway_region.as_deref().filter(|_| client.is_local(node));
-    let located =
-        job.locate(|node| client.region(node).or(own(node)).or_else(|| missed.get(node).copied()));
+    let located = job.store_regions(|node| {
+        client.region(node).or(own(node)).or_else(|| missed.get(node).copied())
+    });
     let save_error = located.and_then(|()| job.close()).err().map(|error| one_line(&error));
     // The job may have no file yet, because its action changes nothing, or the first attempt has failed.
     let needs_file = run.offer == Offer::Always && job.progress().excludes_any();

@@ -7,7 +7,7 @@ use antiphon_wire::Identity;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 
-use super::discovery::{Found, Way};
+use super::discovery::{DiscoveryMethod, Found};
 use super::job::OpenJob;
 use super::names::{leave_out, plain_names};
 use super::options::Format;
@@ -88,7 +88,8 @@ impl FindArgs {
         let profile = profile(&self.connect, console, environment)?;
         let wanted = self.filter.wanted(AGENT, &profile.config)?;
         let open = job::open_for_search(Some(&JobSettings::of(environment)), console)?;
-        let way = self.discovery.way(&profile.config, &profile.sources, &wanted, console)?;
+        let way =
+            self.discovery.choose_method(&profile.config, &profile.sources, &wanted, console)?;
         let found = if way.asks_nodes(&wanted) || environment.strict {
             let mut client = connected(profile, &self.connect, console, environment).await?;
             let found = self.search(way, &wanted, &mut Session::new(&mut client, console)).await;
@@ -107,7 +108,7 @@ impl FindArgs {
 
     async fn search(
         &self,
-        way: Way,
+        way: DiscoveryMethod,
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
@@ -183,7 +184,8 @@ impl FindArgs {
     ) -> Result<Verdict, CommandError> {
         let wanted = self.filter.wanted(AGENT, &client.config)?;
         let open = job::open_for_search(client.job_settings.as_ref(), console)?;
-        let way = self.discovery.way(&client.config, &client.sources, &wanted, console)?;
+        let way =
+            self.discovery.choose_method(&client.config, &client.sources, &wanted, console)?;
         let found = self.search(way, &wanted, &mut Session::new(client, console)).await?;
         public_result(self.print(found, open, console)?)
     }
@@ -224,7 +226,7 @@ fn end_search(
     console: &mut Console,
 ) -> Result<Exit, CommandError> {
     let mut shortfall = found.reach.shortfall;
-    job.narrow(&mut shortfall.missed);
+    job.narrow_missed(&mut shortfall.missed);
     let job = JobUse::Exceptions(job);
     match verdict {
         Some(verdict) => Ok(end::with_result(verdict, &shortfall, job, console)),

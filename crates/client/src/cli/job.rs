@@ -19,7 +19,7 @@ use antiphon_wire::Identity;
 pub(super) use revisit::Revisit;
 pub(super) use search::{add_retried, add_search};
 pub(super) use selection::{selection, selection_of_command};
-pub(super) use sequence::{Chosen, Sequence, Steps};
+pub(super) use sequence::{ChosenNodes, CommandSteps, JobSequence};
 
 use self::first::FirstJob;
 use super::region;
@@ -315,7 +315,7 @@ pub(super) async fn begin(
     // If the command is killed, no later one learns the regions of the nodes that are done by then.
     if job.is_named() {
         let own = |node: &str| own.as_deref().filter(|_| client.is_local(node));
-        job.locate(|node| client.region(node).or(own(node)))?;
+        job.store_regions(|node| client.region(node).or(own(node)))?;
     }
     Ok(())
 }

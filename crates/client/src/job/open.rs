@@ -13,7 +13,7 @@ use super::record::Record;
 use super::results::Unsaved;
 use super::selection::Relation;
 use super::{
-    Access, Content, Definition, Folder, Inputs, Job, JobError, JobName, Kind, Selection, date,
+    Access, Content, Definition, Folder, Inputs, Job, JobError, JobKind, JobName, Selection, date,
     millis, now_ms,
 };
 use crate::ddl::changes_nothing;
@@ -123,7 +123,7 @@ impl Job {
         let (file, Content { header, progress }) = JobFile::open(path, access)?;
         let is_shrunk = progress.is_shrunk();
         let job = Self {
-            kind: Kind::Continued,
+            kind: JobKind::Continued,
             header: Some(header),
             progress,
             file: (access == Access::Append).then_some(file),
@@ -199,7 +199,7 @@ impl Job {
             // A job with a generated name may have been evicted, and must not begin again.
             Err(JobError::Unknown { .. }) if !name.is_generated() => {
                 folder.make_room_for_named()?;
-                let mut job = Self { kind: Kind::Named { is_new: true }, ..Self::default() };
+                let mut job = Self { kind: JobKind::Named { is_new: true }, ..Self::default() };
                 job.create(&folder.path(name), define(unlimited, settings)?)?;
                 job.brakes.limit = limit;
                 return Ok(Self { has_same_selection: true, ..job });
@@ -228,7 +228,7 @@ impl Job {
 
     /// Returns a loaded job as one that `--job` has named.
     pub(crate) fn into_named(self) -> Self {
-        Self { kind: Kind::Named { is_new: false }, ..self }
+        Self { kind: JobKind::Named { is_new: false }, ..self }
     }
 
     fn is_expired(&self) -> bool {

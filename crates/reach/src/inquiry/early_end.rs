@@ -48,7 +48,7 @@ pub(super) enum EarlyEnd {
 }
 
 /// The result of comparing the replies with the attendance of all regions.
-enum Comparison {
+enum AttendanceComparison {
     Impossible,
     /// A gateway's check has not ended, so another question is due soon.
     Awaited,
@@ -81,16 +81,16 @@ impl Inquiry {
         let is_in_time = self.attempt.silence.is_none() && !self.attempt.is_final(Some(now));
         let comparison = match &self.known {
             Some(known) if is_in_time => self.compare_attendance(known, &judgement),
-            Some(_) | None => Comparison::Impossible,
+            Some(_) | None => AttendanceComparison::Impossible,
         };
         self.early_end = EarlyEnd::Possible;
         let mut next_question = None;
         match comparison {
-            Comparison::Impossible => self.give_up_early_end(),
-            Comparison::Awaited => next_question = Some(self.attempt.next_quick_poll()),
-            Comparison::Unreported => {}
-            Comparison::Lacks(nodes) => self.early_end = EarlyEnd::Lacks(nodes),
-            Comparison::Equal => {
+            AttendanceComparison::Impossible => self.give_up_early_end(),
+            AttendanceComparison::Awaited => next_question = Some(self.attempt.next_quick_poll()),
+            AttendanceComparison::Unreported => {}
+            AttendanceComparison::Lacks(nodes) => self.early_end = EarlyEnd::Lacks(nodes),
+            AttendanceComparison::Equal => {
                 self.complete_early_end(now);
                 next_question = self.known.as_ref().and_then(KnownNodes::next_question);
             }
@@ -108,32 +108,38 @@ impl Inquiry {
         }
     }
 
-    fn compare_attendance(&self, known: &KnownNodes, judgement: &Judgement) -> Comparison {
+    fn compare_attendance(
+        &self,
+        known: &KnownNodes,
+        judgement: &Judgement,
+    ) -> AttendanceComparison {
         let answers = &self.attempt.answers;
         let regions = answers.attendance();
         if judgement.has_blocked_region() || regions.values().any(|it| *it == Attendance::Unknown) {
-            return Comparison::Impossible;
+            return AttendanceComparison::Impossible;
         }
         if regions.values().any(|it| *it == Attendance::Awaited) {
-            return Comparison::Awaited;
+            return AttendanceComparison::Awaited;
         }
-        let statements = judgement.statements();
+        let list_reports = judgement.list_reports();
         // A region that an export rule excludes has no row in the judgement, but its nodes may
         // still reply. Only the gateway that carried the discovery knows where it went, so wait for
         // its answer.
         let lacks_carrier = answers.carried() == 0 && !answers.excluded_regions().is_empty();
-        let lacks_region = statements.keys().any(|region| !regions.contains_key(region));
+        let lacks_region = list_reports.keys().any(|region| !regions.contains_key(region));
         if regions.is_empty() || lacks_carrier || lacks_region {
-            return Comparison::Unreported;
+            return AttendanceComparison::Unreported;
         }
         let mut expected = Senders::default();
         let mut are_equal = true;
         for (&name, attendance) in &regions {
-            let Attendance::Nodes(nodes) = attendance else { return Comparison::Impossible };
+            let Attendance::Nodes(nodes) = attendance else {
+                return AttendanceComparison::Impossible;
+            };
             // A site that was skipped sends no tally.
-            let statement = statements.get(name).filter(|_| !judgement.has_skipped(name));
-            if statement.is_some_and(|statement| !statement.lists_exactly(nodes.nodes)) {
-                return Comparison::Impossible;
+            let list_report = list_reports.get(name).filter(|_| !judgement.has_skipped(name));
+            if list_report.is_some_and(|list_report| !list_report.lists_exactly(nodes.nodes)) {
+                return AttendanceComparison::Impossible;
             }
             expected = expected.merged(*nodes);
             let origin = Some(name).filter(|name| judgement.own_region() != Some(name));
@@ -142,10 +148,10 @@ impl Inquiry {
         match expected.nodes.checked_sub(known.answered()) {
             // A search that finds no node is often a mistake, and explaining it takes the full
             // timeout.
-            Some(0) if are_equal && expected.nodes > 0 => Comparison::Equal,
+            Some(0) if are_equal && expected.nodes > 0 => AttendanceComparison::Equal,
             // No node has replied, or the replies are not from exactly the nodes in the attendance.
-            Some(0) | None => Comparison::Impossible,
-            Some(lacking) => Comparison::Lacks(lacking),
+            Some(0) | None => AttendanceComparison::Impossible,
+            Some(lacking) => AttendanceComparison::Lacks(lacking),
         }
     }
 
@@ -160,7 +166,7 @@ impl Inquiry {
         let Some(known) = self.known.as_mut().filter(|_| judgement.is_beyond_doubt()) else {
             return self.give_up_early_end();
         };
-        known.fetch_names(&judgement.statements(), &BTreeSet::new(), patience, now);
+        known.fetch_names(&judgement.list_reports(), &BTreeSet::new(), patience, now);
         if known.has_expired_fetch() {
             self.give_up_early_end();
         } else if known.next_question().is_none() {

@@ -6,7 +6,7 @@
 
 use antiphon_wire::reach::{Delivery, Obstacle, ObstacleKind};
 
-use super::{Evidence, replies};
+use super::{RegionEvidence, replies};
 use crate::doubt::{Cause, Doubt, Remedy};
 use crate::{Audience, RequestKind};
 
@@ -14,8 +14,8 @@ use crate::{Audience, RequestKind};
 const RETURN_SECONDS: u64 = 5;
 
 /// Returns true if the request has to reach the region.
-pub(crate) fn is_needed(evidence: &Evidence<'_>) -> bool {
-    let Evidence { region, observed, .. } = evidence;
+pub(crate) fn is_needed(evidence: &RegionEvidence<'_>) -> bool {
+    let RegionEvidence { region, observed, .. } = evidence;
     let is_addressed =
         region.report.delivery != Some(Delivery::NotNeeded) || lacks_messages(evidence);
     match &observed.audience {
@@ -29,7 +29,7 @@ pub(crate) fn is_needed(evidence: &Evidence<'_>) -> bool {
 
 /// Returns true if the request has arrived. A drop outweighs a reply, because a request may consist
 /// of several messages, of which only some have arrived.
-pub(super) fn is_proven(evidence: &Evidence<'_>) -> bool {
+pub(super) fn is_proven(evidence: &RegionEvidence<'_>) -> bool {
     let report = &evidence.region.report;
     let is_confirmed = report.delivery == Some(Delivery::Confirmed) && !lacks_messages(evidence);
     !matches!(report.delivery, Some(Delivery::Dropped(_)))
@@ -37,7 +37,7 @@ pub(super) fn is_proven(evidence: &Evidence<'_>) -> bool {
 }
 
 /// Returns the doubts about a request whose arrival is not proven.
-pub(super) fn doubts(evidence: &Evidence<'_>) -> Vec<Doubt> {
+pub(super) fn doubts(evidence: &RegionEvidence<'_>) -> Vec<Doubt> {
     let report = &evidence.region.report;
     let kind = evidence.observed.kind;
     let of_obstacle = report.obstacle.as_ref().map(|obstacle| behind_obstacle(evidence, obstacle));
@@ -58,8 +58,8 @@ pub(super) fn doubts(evidence: &Evidence<'_>) -> Vec<Doubt> {
 }
 
 /// Returns true if an action may have run at a site that is away, or may still do so.
-pub(super) fn may_run_at_site(evidence: &Evidence<'_>, absence: &Obstacle) -> bool {
-    let Evidence { region, answers, observed, messages } = evidence;
+pub(super) fn may_run_at_site(evidence: &RegionEvidence<'_>, absence: &Obstacle) -> bool {
+    let RegionEvidence { region, answers, observed, messages } = evidence;
     if observed.kind == RequestKind::Discovery {
         return false;
     }
@@ -78,8 +78,8 @@ pub(super) fn may_run_at_site(evidence: &Evidence<'_>, absence: &Obstacle) -> bo
     }
 }
 
-fn behind_obstacle(evidence: &Evidence<'_>, obstacle: &Obstacle) -> Doubt {
-    let Evidence { region, answers, observed, .. } = evidence;
+fn behind_obstacle(evidence: &RegionEvidence<'_>, obstacle: &Obstacle) -> Doubt {
+    let RegionEvidence { region, answers, observed, .. } = evidence;
     let delivery = &region.report.delivery;
     let is_dropped = matches!(delivery, Some(Delivery::Dropped(_)));
     // Gateways report one outcome for the whole request, so a drop hides that of its other
@@ -103,7 +103,9 @@ fn behind_obstacle(evidence: &Evidence<'_>, obstacle: &Obstacle) -> Doubt {
 }
 
 /// Returns the doubts for a request that the answering gateways have not carried, or only in part.
-fn without_carrier(Evidence { region, answers, observed, .. }: &Evidence<'_>) -> Vec<Doubt> {
+fn without_carrier(
+    RegionEvidence { region, answers, observed, .. }: &RegionEvidence<'_>,
+) -> Vec<Doubt> {
     if observed.mute_gateway.is_some() {
         let about_answers = [replies::broker_fault, replies::overdue_gateway];
         let doubts = about_answers.iter().filter_map(|doubt| doubt(&region.report));
@@ -122,7 +124,9 @@ fn without_carrier(Evidence { region, answers, observed, .. }: &Evidence<'_>) ->
 }
 
 /// Returns true if some of the messages for the region are unknown to all gateways that answered.
-fn lacks_messages(Evidence { region, answers, observed, messages }: &Evidence<'_>) -> bool {
+fn lacks_messages(
+    RegionEvidence { region, answers, observed, messages }: &RegionEvidence<'_>,
+) -> bool {
     // Each message of a federated client is for one region, so only those for this region count.
     let carried = if observed.is_federated {
         answers.carried_to(region.name)

@@ -9,17 +9,17 @@ use std::time::Duration;
 
 use antiphon_wire::reach::{Count, Nodes};
 
-use super::Evidence;
+use super::RegionEvidence;
 use crate::Audience;
 use crate::doubt::{Cause, Doubt, Remedy};
-use crate::known::{FailedSibling, Statement};
+use crate::known::{FailedSibling, ListReport};
 
 /// Returns true if the region may have nodes.
 ///
 /// A region that is reported as empty still may, if it has disconnected nodes. A new node announces
 /// its start, but a known one reconnects without notice, and may have done so since the last poll.
-pub(crate) fn may_exist(evidence: &Evidence<'_>) -> bool {
-    let Evidence { region, observed, .. } = evidence;
+pub(crate) fn may_exist(evidence: &RegionEvidence<'_>) -> bool {
+    let RegionEvidence { region, observed, .. } = evidence;
     region.report.nodes != Nodes::Absent
         || region.report.disconnected > 0
         || region.lists_connected_nodes()
@@ -28,20 +28,22 @@ pub(crate) fn may_exist(evidence: &Evidence<'_>) -> bool {
 }
 
 /// Returns true if the region is silent in a search for an agent, although it has nodes.
-pub(crate) fn may_only_lack_agent(evidence: &Evidence<'_>) -> bool {
+pub(crate) fn may_only_lack_agent(evidence: &RegionEvidence<'_>) -> bool {
     evidence.observed.audience.agent().is_some()
         && evidence.region.nodes() == Nodes::Present
         && !evidence.has_answered()
 }
 
 /// Returns the gateways' reports on the region's node list, for the comparison with the replies.
-pub(crate) fn statement(Evidence { region, answers, observed, .. }: &Evidence<'_>) -> Statement {
+pub(crate) fn list_report(
+    RegionEvidence { region, answers, observed, .. }: &RegionEvidence<'_>,
+) -> ListReport {
     let report = &region.report;
     let may_have_died = report.is_local && observed.mute_gateway.is_none();
     let silent = may_have_died.then(|| answers.silent_siblings().next()).flatten();
     let gateway = report.lost_sibling.as_ref().or(silent.map(|sibling| &sibling.gateway));
     let is_lost = report.lost_sibling.is_some();
-    Statement {
+    ListReport {
         is_local: report.is_local,
         tallies: region.tallies.clone(),
         is_tally_late: report.doubt.is_some()
@@ -54,13 +56,13 @@ pub(crate) fn statement(Evidence { region, answers, observed, .. }: &Evidence<'_
 
 /// Returns the doubts about a region that has received the request, if none of its nodes has
 /// replied.
-pub(super) fn doubts(evidence: &Evidence<'_>) -> impl Iterator<Item = Doubt> {
+pub(super) fn doubts(evidence: &RegionEvidence<'_>) -> impl Iterator<Item = Doubt> {
     let doubts = (!evidence.has_answered()).then(|| [wrong_clock(evidence), silence(evidence)]);
     doubts.into_iter().flatten().flatten()
 }
 
 /// Returns a doubt if the clocks differ so much that nodes discard the request as expired.
-fn wrong_clock(Evidence { region, observed, .. }: &Evidence<'_>) -> Option<Doubt> {
+fn wrong_clock(RegionEvidence { region, observed, .. }: &RegionEvidence<'_>) -> Option<Doubt> {
     let clock = region.report.clock?;
     let ahead = clock.earliest.saturating_sub(region.unix);
     let offset = Duration::from_secs(ahead.max(region.unix.saturating_sub(clock.latest)));
@@ -69,7 +71,7 @@ fn wrong_clock(Evidence { region, observed, .. }: &Evidence<'_>) -> Option<Doubt
 }
 
 /// Returns a doubt if at least one node should have answered.
-fn silence(Evidence { region, observed, .. }: &Evidence<'_>) -> Option<Doubt> {
+fn silence(RegionEvidence { region, observed, .. }: &RegionEvidence<'_>) -> Option<Doubt> {
     let must_answer = match observed.audience {
         Audience::All => true,
         Audience::WithAgent(_) => region.lists_connected_nodes() || region.report.has_agent,

@@ -7,17 +7,17 @@
 
 use antiphon_wire::reach::{Count, Delivery, ObstacleKind, RegionReport};
 
-use super::Evidence;
+use super::RegionEvidence;
 use crate::doubt::{Cause, Doubt, Remedy};
 
 /// Returns true if the client has all replies that the region's gateways have counted.
-pub(crate) fn are_proven(Evidence { region, observed, .. }: &Evidence<'_>) -> bool {
+pub(crate) fn are_proven(RegionEvidence { region, observed, .. }: &RegionEvidence<'_>) -> bool {
     matches!(&region.report.count, Some(Count::Taken(shares))
         if observed.arrivals.mismatch(region.name, shares).is_none())
 }
 
 /// Returns the doubts about the replies of a region that has received the request.
-pub(super) fn doubts(evidence: &Evidence<'_>) -> Vec<Doubt> {
+pub(super) fn doubts(evidence: &RegionEvidence<'_>) -> Vec<Doubt> {
     let report = &evidence.region.report;
     let mut doubts = Vec::from_iter(broker_fault(report));
     // If the count is kept by a gateway that cannot answer clients, it will never arrive. Use the
@@ -37,7 +37,10 @@ pub(super) fn broker_fault(report: &RegionReport) -> Option<Doubt> {
     Some(Doubt::Unproven(Cause::Reported(report.doubt.clone()?), Remedy::None))
 }
 
-fn against_count(Evidence { region, observed, .. }: &Evidence<'_>, count: &Count) -> Option<Doubt> {
+fn against_count(
+    RegionEvidence { region, observed, .. }: &RegionEvidence<'_>,
+    count: &Count,
+) -> Option<Doubt> {
     let (cause, remedy) = match count {
         Count::Elsewhere => (Cause::CountElsewhere, Remedy::Repeat),
         Count::Failed(reason) => (Cause::Reported(reason.clone()), Remedy::Repeat),
@@ -66,13 +69,13 @@ pub(super) fn overdue_gateway(report: &RegionReport) -> Option<Doubt> {
 
 /// Returns a doubt if the gateway that took the request has stopped answering. Replies return to that
 /// gateway, so only the first may have arrived.
-fn silent_carrier(Evidence { region, answers, .. }: &Evidence<'_>) -> Option<Doubt> {
+fn silent_carrier(RegionEvidence { region, answers, .. }: &RegionEvidence<'_>) -> Option<Doubt> {
     (region.report.delivery == Some(Delivery::InDoubt) && answers.has_silent_carrier())
         .then_some(Doubt::Unproven(Cause::SilentCarrier, Remedy::Repeat))
 }
 
 /// Returns a doubt if the region was lost between its receipt and its first answer.
-fn lost_after_receipt(evidence: &Evidence<'_>) -> Option<Doubt> {
+fn lost_after_receipt(evidence: &RegionEvidence<'_>) -> Option<Doubt> {
     let obstacle = evidence.region.report.obstacle.as_ref()?;
     let is_suspect = obstacle.kind == ObstacleKind::Suspect;
     // A halt is an obstacle too, but does not block replies. Unlike a loss, it has no start time.

@@ -8,7 +8,7 @@ use antiphon_wire::reach::Unasked;
 
 use super::{Access, Judgement, Role, Row, Stage};
 use crate::doubt::{Doubt, Remedy};
-use crate::known::Statements;
+use crate::known::ListReports;
 use crate::{MissedNodes, Missing};
 
 impl Judgement {
@@ -132,7 +132,7 @@ impl Judgement {
                 && (row.access == Access::Skipped || row.doubts.values().all(Vec::is_empty))
         };
         // A gateway that observes may not know yet that a sibling has forwarded the request.
-        self.rows.values().any(|row| row.is_local && !row.is_observed && row.statement.is_some())
+        self.rows.values().any(|row| row.is_local && !row.is_observed && row.list_report.is_some())
             && self.rows.values().all(is_clear)
             && self.other_gaps == Missing::default()
             && self.other_notes.is_empty()
@@ -165,10 +165,10 @@ impl Judgement {
         silent.map(|(name, row)| (name.clone(), row.federation.clone())).collect()
     }
 
-    pub(crate) fn statements(&self) -> Statements<'_> {
+    pub(crate) fn list_reports(&self) -> ListReports<'_> {
         self.rows
             .iter()
-            .filter_map(|(name, row)| Some((name.as_str(), row.statement.as_ref()?)))
+            .filter_map(|(name, row)| Some((name.as_str(), row.list_report.as_ref()?)))
             .collect()
     }
 

@@ -10,13 +10,13 @@ use crate::answers::Received;
 
 #[test]
 fn loss_that_only_a_starting_gateway_reports_is_waited_out() {
-    let observed = Observed {
+    let observed = ClientObservations {
         audience: Audience::Selected,
         ttl: Duration::from_secs(60),
         is_federated: false,
         answered: BTreeSet::new(),
         has_local_reply: true,
-        ..Observed::default()
+        ..ClientObservations::default()
     };
     let lost = Obstacle { kind: ObstacleKind::Blocked, since: Some(0), cause: String::new() };
     for is_ready in [false, true] {
@@ -34,13 +34,13 @@ fn loss_that_only_a_starting_gateway_reports_is_waited_out() {
 
 #[test]
 fn federation_broker_does_not_excuse_a_dead_gateway() {
-    let observed = Observed {
+    let observed = ClientObservations {
         audience: Audience::All,
         ttl: Duration::from_secs(60),
         is_federated: true,
         answered: BTreeSet::new(),
         has_local_reply: true,
-        ..Observed::default()
+        ..ClientObservations::default()
     };
     let dead = Sibling { gateway: "eu-2".to_owned(), is_older: false, heard_ms: None };
     for (siblings, missing) in [(Vec::new(), 0), (vec![dead], 1)] {
@@ -66,7 +66,7 @@ fn row_keeps_every_cause_and_the_first_is_reported() {
     let mut answers = Answers::default();
     answers.add(Received { answer, asked: Duration::ZERO, unix: 0 });
 
-    let judgement = Judgement::new(&answers, &Observed::default(), 1);
+    let judgement = Judgement::new(&answers, &ClientObservations::default(), 1);
 
     let split = Cause::Reported("its broker cluster is split".to_owned());
     let expected = [

@@ -59,7 +59,7 @@ impl Companion {
         let local = filtered.local_regions();
         let mut replies = BTreeMap::<Option<&str>, u64>::new();
         self.alive.values().for_each(|region| *replies.entry(region.as_deref()).or_default() += 1);
-        let statements = filtered.statements();
+        let list_reports = filtered.list_reports();
         filtered.missed().into_iter().any(|(region, missed)| {
             // A node that has moved is absent in one region, and rightly answers from another.
             let origin = Some(region).filter(|region| !local.contains(*region));
@@ -69,7 +69,7 @@ impl Companion {
             };
             // Without names, such a node shows as more replies than the region has connected nodes.
             let replies = replies.get(&origin).copied().unwrap_or(0);
-            let mut tallies = statements.get(region).into_iter().flat_map(|it| &it.tallies);
+            let mut tallies = list_reports.get(region).into_iter().flat_map(|it| &it.tallies);
             missed.named.keys().any(has_answered)
                 || (missed.unnamed_disconnected > 0
                     && tallies.any(|(_, tally)| replies > tally.connected()))

@@ -4,7 +4,7 @@ use antiphon_wire::{Filter, Identity};
 use tokio::time::Instant;
 
 use super::listed::RollCall;
-use super::{DiscoveryArgs, Found, JobRun, Way};
+use super::{DiscoveryArgs, DiscoveryMethod, Found, JobRun};
 use crate::cli::CommandError;
 use crate::cli::job::Revisit;
 use crate::cli::reach::Reach;
@@ -16,10 +16,10 @@ use crate::job::Coverage;
 use crate::reach::{Search, SearchEvent, search};
 
 impl DiscoveryArgs {
-    /// Finds the nodes in a way that [`way`](Self::way) returned.
+    /// Finds the nodes with a method from [`Self::choose_method`].
     pub(in crate::cli) async fn follow(
         &self,
-        mut way: Way,
+        mut way: DiscoveryMethod,
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
@@ -50,7 +50,7 @@ impl DiscoveryArgs {
 
     async fn find_all(
         &self,
-        way: Way,
+        way: DiscoveryMethod,
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {

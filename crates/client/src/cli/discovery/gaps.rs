@@ -2,7 +2,7 @@
 
 use antiphon_output::quoted;
 
-use super::Way;
+use super::DiscoveryMethod;
 use crate::cli::CommandError;
 use crate::cli::session::Session;
 use crate::console::Console;
@@ -20,7 +20,7 @@ pub(super) fn report(gaps: Missing, allowed: &[String], console: &mut Console) -
     Shortfall::refused(gaps, allowed)
 }
 
-impl Way {
+impl DiscoveryMethod {
     /// Fails if the command would create a named job from a list that lacks a region. A job keeps the list
     /// of its first run, so it could never reach the nodes of that region.
     pub(in crate::cli) async fn check_list_for_job(

@@ -11,7 +11,7 @@ use super::{EXCEPT, JOB, warn_of_successor};
 use crate::cli::CommandError;
 use crate::cli::session::Session;
 use crate::client::{Client, ExchangeError};
-use crate::job::{Access, Job, JobError, JobName, JobSettings, Kind, Work, date, now_ms};
+use crate::job::{Access, Job, JobError, JobKind, JobName, JobSettings, Work, date, now_ms};
 use crate::reach::{Finding, about_routes};
 
 const STRICT: &str = "--strict";
@@ -48,7 +48,7 @@ pub(super) async fn open(
 
 fn greeting(job: &Job, name: &JobName) -> Option<String> {
     let definition = job.definition()?;
-    if job.kind() == (Kind::Named { is_new: true }) {
+    if job.kind() == (JobKind::Named { is_new: true }) {
         let (expiry, account) = (date(definition.expires_ms()), &definition.user.account);
         return Some(format!(
             "Created job {name}, which expires at {expiry}. Rerun it only from the account {account} on this machine, or nodes will repeat the action."

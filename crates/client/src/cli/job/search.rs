@@ -81,8 +81,8 @@ pub(in crate::cli) fn add_search<'a>(
         coverage: &reach.coverage,
         reached: &reach.reached,
     })?;
-    job.settle(&reach.unexported, Reason::Unexported)?;
-    let unmatched = job.settle(&reach.unmatched, Reason::Unmatched)?;
+    job.leave_out_inapplicable(&reach.unexported, Reason::Unexported)?;
+    let unmatched = job.leave_out_inapplicable(&reach.unmatched, Reason::Unmatched)?;
     if !unmatched.is_empty() {
         session.console.say(&format!(
             "These nodes do not match the filter, so the job leaves them out. Check any that were rebuilt, because they may lack their facts: {}",
@@ -96,7 +96,7 @@ pub(in crate::cli) fn add_search<'a>(
             ));
         }
     }
-    job.narrow(&mut reach.shortfall.missed);
+    job.narrow_missed(&mut reach.shortfall.missed);
     Ok(())
 }
 

@@ -7,7 +7,7 @@ use antiphon_wire::Filter;
 use data_encoding::HEXLOWER;
 use ring::digest::{Context, SHA256};
 
-use crate::cli::discovery::Way;
+use crate::cli::discovery::DiscoveryMethod;
 use crate::cli::{BatchArgs, CommandError};
 use crate::client::Client;
 use crate::discovery::{Source, Wanted};
@@ -45,7 +45,7 @@ pub(in crate::cli) fn selection(wanted: &Wanted, client: &Client) -> Selection {
 /// Returns the selection of `req` or `tasks run`.
 pub(in crate::cli) async fn selection_of_command(
     wanted: &Wanted,
-    way: &Way,
+    way: &DiscoveryMethod,
     batch: &BatchArgs,
     client: &Client,
 ) -> Result<Selection, CommandError> {

@@ -3,7 +3,7 @@
 //! A run opens the job, collects late results, searches for nodes, and applies the limit. It then
 //! stores the job, sends the requests, and reports what remains. Both commands share this order,
 //! because it protects the job's invariants: above all, the job is stored before the first request
-//! is sent. [`Steps`] has the parts in which the commands differ.
+//! is sent. [`CommandSteps`] has the parts in which the commands differ.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use antiphon_wire::Identity;
 use super::first::FirstJob;
 use super::search::select;
 use super::{begin, open_after, store};
-use crate::cli::discovery::{Found, Way};
+use crate::cli::discovery::{DiscoveryMethod, Found};
 use crate::cli::session::Session;
 use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
 use crate::discovery::{Source, Wanted};
@@ -23,9 +23,9 @@ use crate::limit::{Limit, Pick};
 use crate::outcome::{Offer, Run};
 
 /// One run of a job, as the command line describes it.
-pub(in crate::cli) struct Sequence<'a> {
+pub(in crate::cli) struct JobSequence<'a> {
     pub(in crate::cli) work: Work,
-    pub(in crate::cli) way: Way,
+    pub(in crate::cli) way: DiscoveryMethod,
     pub(in crate::cli) wanted: &'a Wanted,
     pub(in crate::cli) discovery: &'a DiscoveryArgs,
     pub(in crate::cli) batch: &'a BatchArgs,
@@ -38,7 +38,7 @@ pub(in crate::cli) struct Sequence<'a> {
 
 /// The nodes of one run.
 #[derive(Default)]
-pub(in crate::cli) struct Chosen {
+pub(in crate::cli) struct ChosenNodes {
     pub(in crate::cli) found: Found,
     /// The nodes that were named, but have not replied to a ping. The action is not sent to them.
     pub(in crate::cli) absent: Vec<Identity>,
@@ -46,20 +46,24 @@ pub(in crate::cli) struct Chosen {
     pub(in crate::cli) reserve: Vec<Identity>,
 }
 
-/// The steps in which the commands differ, in the order in which [`Sequence::run`] calls them.
-pub(in crate::cli) trait Steps {
+/// The steps in which the commands differ, in the order in which [`JobSequence::run`] calls them.
+pub(in crate::cli) trait CommandSteps {
     /// Adds the results that nodes have produced since the previous run.
     async fn catch_up(&self, _: &mut Job, _: &mut Session<'_>) -> Result<(), CommandError> {
         Ok(())
     }
 
     /// Finds the nodes. It is not called if the job is idle: see [`Job::is_idle`].
-    async fn find(&self, way: Way, session: &mut Session<'_>) -> Result<Chosen, CommandError>;
+    async fn find(
+        &self,
+        way: DiscoveryMethod,
+        session: &mut Session<'_>,
+    ) -> Result<ChosenNodes, CommandError>;
 
     /// Prepares the selected nodes, from which a named job then takes as many as its limit allows.
     async fn prepare(
         &self,
-        chosen: &mut Chosen,
+        chosen: &mut ChosenNodes,
         job: &mut Job,
         session: &mut Session<'_>,
     ) -> Result<(), CommandError>;
@@ -68,16 +72,16 @@ pub(in crate::cli) trait Steps {
     /// nodes.
     async fn act(
         &self,
-        chosen: &mut Chosen,
+        chosen: &mut ChosenNodes,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError>;
 }
 
-impl Sequence<'_> {
+impl JobSequence<'_> {
     /// Runs a command as a part of its job, and returns its exit code.
     pub(in crate::cli) async fn run(
         self,
-        steps: &impl Steps,
+        steps: &impl CommandSteps,
         session: &mut Session<'_>,
     ) -> Result<Exit, CommandError> {
         let Self { work, mut way, wanted, discovery, batch, limit, stop_at, acting, is_harmless } =
@@ -92,7 +96,7 @@ impl Sequence<'_> {
         Box::pin(steps.catch_up(&mut open.job, session)).await?;
         open.job.set_stop_at(stop_at);
 
-        let mut chosen = Chosen::default();
+        let mut chosen = ChosenNodes::default();
         if !open.job.is_idle() {
             let way = discovery.for_job(way, &open.job, session.client, wanted).await?;
             chosen = Box::pin(steps.find(way, session)).await?;
@@ -135,7 +139,7 @@ impl Sequence<'_> {
     }
 }
 
-impl Chosen {
+impl ChosenNodes {
     /// Keeps the candidates that were not chosen as the reserve, unless they are offline or not
     /// exported.
     fn keep_in_reserve(&mut self, mut candidates: Vec<Identity>, pick: Pick) {

@@ -273,7 +273,7 @@ async fn one_set(
         folder: context.folder.to_owned(),
         ..way
     };
-    let way = discovery.way_in(&wanted, session)?;
+    let way = discovery.choose_method_in(&wanted, session)?;
     let mut way = discovery.for_job(way, job, session.client, &wanted).await?;
     // `at_least` and the names in a rollout are about the whole set.
     way.revisit = way.revisit.all_or_nothing();

@@ -11,7 +11,7 @@ use crate::cli::discovery::Found;
 use crate::cli::reach::Purpose;
 use crate::cli::session::Session;
 use crate::client::Client;
-use crate::job::{Job, Kind};
+use crate::job::{Job, JobKind};
 use crate::reach::{Audience, Finding, Judgement, about_last_request, about_routes};
 use crate::rpc::Batches;
 
@@ -42,7 +42,7 @@ pub(super) async fn take(
         Finding::Judged(routes) => Some(routes),
         Finding::Unanswered(_) | Finding::Unneeded => None,
     };
-    let is_at_risk = |routes: &Judgement| routes.has_obstacle() || job.kind() == Kind::Continued;
+    let is_at_risk = |routes: &Judgement| routes.has_obstacle() || job.kind() == JobKind::Continued;
     let spares_absent = job.is_named()
         || has_slots
         || (found.is_listed && routes.as_deref().is_some_and(is_at_risk));

@@ -7,8 +7,8 @@ use antiphon_errors::Exit;
 use antiphon_wire::{Filter, Identity};
 use serde_json::{Map, Value};
 
-use super::super::discovery::{Found, Way};
-use super::super::job::{Chosen, Sequence, Steps};
+use super::super::discovery::{DiscoveryMethod, Found};
+use super::super::job::{ChosenNodes, CommandSteps, JobSequence};
 use super::super::progress::call_with_bar_on;
 use super::super::{CommandError, Verdict, job};
 use super::print::Report;
@@ -58,8 +58,12 @@ struct RequestSteps<'a> {
     plan: &'a Plan,
 }
 
-impl Steps for RequestSteps<'_> {
-    async fn find(&self, way: Way, session: &mut Session<'_>) -> Result<Chosen, CommandError> {
+impl CommandSteps for RequestSteps<'_> {
+    async fn find(
+        &self,
+        way: DiscoveryMethod,
+        session: &mut Session<'_>,
+    ) -> Result<ChosenNodes, CommandError> {
         let found = self.args.discovery.follow(way, &self.plan.wanted, session).await?;
         if !self.args.is_terse() && !self.args.is_brief(session.client) {
             let (method, count) = (&found.method, found.nodes.len());
@@ -67,12 +71,12 @@ impl Steps for RequestSteps<'_> {
                 .console
                 .say(&format!("Discovering nodes using the {method} method .... {count}"));
         }
-        Ok(Chosen { found, ..Chosen::default() })
+        Ok(ChosenNodes { found, ..ChosenNodes::default() })
     }
 
     async fn prepare(
         &self,
-        chosen: &mut Chosen,
+        chosen: &mut ChosenNodes,
         job: &mut Job,
         session: &mut Session<'_>,
     ) -> Result<(), CommandError> {
@@ -82,13 +86,13 @@ impl Steps for RequestSteps<'_> {
 
     async fn act(
         &self,
-        chosen: &mut Chosen,
+        chosen: &mut ChosenNodes,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         if let Some(wait) = self.plan.wait {
             return Box::pin(self.args.follow(self.plan, wait, chosen, session)).await;
         }
-        let Chosen { found, absent, .. } = chosen;
+        let ChosenNodes { found, absent, .. } = chosen;
         if found.nodes.is_empty() && absent.is_empty() {
             return self.args.print_empty(self.plan, found, session).await;
         }
@@ -140,8 +144,8 @@ impl ReqArgs {
             let verdict = self.send(plan, &mut found, &[], session).await?;
             return Ok(found.end(verdict, session.console));
         }
-        let way = self.discovery.way_in(&plan.wanted, session)?;
-        let sequence = Sequence {
+        let way = self.discovery.choose_method_in(&plan.wanted, session)?;
+        let sequence = JobSequence {
             work: self.work(plan, &way, session.client).await?,
             way,
             wanted: &plan.wanted,
@@ -177,7 +181,12 @@ impl ReqArgs {
         option.map_or(Ok(()), |option| Err(CommandError::Option { option, problem }))
     }
 
-    async fn work(&self, plan: &Plan, way: &Way, client: &Client) -> Result<Work, CommandError> {
+    async fn work(
+        &self,
+        plan: &Plan,
+        way: &DiscoveryMethod,
+        client: &Client,
+    ) -> Result<Work, CommandError> {
         let pairs = self.inputs.iter().filter_map(|pair| pair.split_once('='));
         let given: BTreeSet<_> = pairs.map(|(name, _)| name.to_lowercase()).collect();
         let mut compared = plan.data.clone();
@@ -207,7 +216,7 @@ impl ReqArgs {
         let purpose = self.discovery.purpose(session.client, &plan.wanted);
         let request = absent::Request { purpose, batches: self.batch.batches(), job };
         let absent = absent::take(found, request, session).await?;
-        job.settle(&found.reach.unexported, Reason::Unexported)?;
+        job.leave_out_inapplicable(&found.reach.unexported, Reason::Unexported)?;
         if session.client.stop.is_cancelled() {
             return Err(CommandError::Interrupted);
         }

@@ -10,7 +10,7 @@ use antiphon_wire::Identity;
 use self::screen::Screen;
 use super::ReqArgs;
 use super::run::Plan;
-use crate::cli::job::Chosen;
+use crate::cli::job::ChosenNodes;
 use crate::cli::session::Session;
 use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
@@ -66,7 +66,7 @@ impl ReqArgs {
         &self,
         plan: &Plan,
         wait: Wait,
-        chosen: &mut Chosen,
+        chosen: &mut ChosenNodes,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         let earlier = earlier_starts(&mut session.client.job);

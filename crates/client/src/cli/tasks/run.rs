@@ -11,8 +11,8 @@ use antiphon_wire::Identity;
 use clap::Args;
 use serde_json::{Map, Value, json};
 
-use super::super::discovery::Way;
-use super::super::job::{Chosen, Sequence, Steps};
+use super::super::discovery::DiscoveryMethod;
+use super::super::job::{ChosenNodes, CommandSteps, JobSequence};
 use super::super::options::seconds;
 use super::super::{
     BatchArgs, CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
@@ -100,20 +100,24 @@ struct TaskSteps<'a> {
     wanted: &'a Wanted,
 }
 
-impl Steps for TaskSteps<'_> {
+impl CommandSteps for TaskSteps<'_> {
     async fn catch_up(&self, job: &mut Job, session: &mut Session<'_>) -> Result<(), CommandError> {
         late::add_results(job, self.run, session).await
     }
 
-    async fn find(&self, way: Way, session: &mut Session<'_>) -> Result<Chosen, CommandError> {
+    async fn find(
+        &self,
+        way: DiscoveryMethod,
+        session: &mut Session<'_>,
+    ) -> Result<ChosenNodes, CommandError> {
         let (found, absent) =
             self.args.discovery.follow_to_answering(way, self.wanted, session).await?;
-        Ok(Chosen { found, absent, ..Chosen::default() })
+        Ok(ChosenNodes { found, absent, ..ChosenNodes::default() })
     }
 
     async fn prepare(
         &self,
-        chosen: &mut Chosen,
+        chosen: &mut ChosenNodes,
         _: &mut Job,
         _: &mut Session<'_>,
     ) -> Result<(), CommandError> {
@@ -123,7 +127,7 @@ impl Steps for TaskSteps<'_> {
 
     async fn act(
         &self,
-        chosen: &mut Chosen,
+        chosen: &mut ChosenNodes,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         self.args.run_and_report(self.plan, self.run, self.wanted, chosen, session).await
@@ -206,7 +210,7 @@ impl RunArgs {
             timeout: self.timeout,
         };
         run.check().map_err(tasks::TaskError::from)?;
-        let way = self.discovery.way_in(&wanted, session)?;
+        let way = self.discovery.choose_method_in(&wanted, session)?;
         let work = Work {
             action: format!("task {}{}", task.name, if self.noop { " noop" } else { "" }),
             selection: job::selection_of_command(&wanted, &way, &self.batch, session.client)
@@ -217,7 +221,7 @@ impl RunArgs {
             },
             has_secrets: !inputs.secret.is_empty(),
         };
-        let sequence = Sequence {
+        let sequence = JobSequence {
             work,
             way,
             wanted: &wanted,
@@ -239,7 +243,7 @@ impl RunArgs {
         plan: &Plan,
         run: &Run<'_>,
         wanted: &Wanted,
-        Chosen { found, absent, .. }: &mut Chosen,
+        ChosenNodes { found, absent, .. }: &mut ChosenNodes,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         let region = region::name(plan.region.as_deref(), session.client).await;

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use antiphon_wire::Identity;
 
-use crate::cli::job::Chosen;
+use crate::cli::job::ChosenNodes;
 use crate::cli::reach::Purpose;
 use crate::cli::req::ReqArgs;
 use crate::cli::req::print::Report;
@@ -25,7 +25,7 @@ impl ReqArgs {
         plan: &Plan,
         end: &End<'_>,
         started: SystemTime,
-        Chosen { found, absent, .. }: &mut Chosen,
+        ChosenNodes { found, absent, .. }: &mut ChosenNodes,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         let results: Vec<_> = end.window.results().collect();
