@@ -58,7 +58,7 @@ struct Row {
     is_silent: bool,
     /// A name under which a ping gets only to this region.
     federation: Option<Cluster>,
-    /// The gateways' statements about its nodes, if the request has to get there.
+    /// The gateways' reports on its node list, if the request has to reach it.
     list_report: Option<ListReport>,
     comparison: ListComparison,
 }

@@ -25,6 +25,9 @@
 //! An early end also proves that any node which has not replied to a search for all nodes is
 //! offline, if its region was reached. `reach/offline.rs` in the crate `client` relies on that to
 //! stop waiting for named nodes.
+//!
+//! A search for named nodes can also end without this proof, once all of them have replied and the
+//! gateways show that there is only one region. `inquiry.rs` decides that.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
