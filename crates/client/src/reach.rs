@@ -14,6 +14,7 @@ pub(crate) use antiphon_reach::{
     Audience, Finding, Judgement, NO_NODE_ANSWERED, Silence, Thoroughness,
 };
 pub(crate) use inquiry::{about_last_request, about_obstacles, about_routes};
+pub(crate) use offline::Survey;
 pub(crate) use routes::RouteWatch;
 pub(crate) use search::{Search, SearchEvent, Searched, search};
 pub(crate) use silence::{Guess, SilenceWatch};

@@ -4,6 +4,13 @@
 //! request. So the client searches for all nodes, after the request. If that search ends early, the brokers
 //! have confirmed that every connected node has answered it, and any other node is offline. Without that
 //! proof, the lists only add to a warning, and the client keeps waiting.
+//!
+//! An offline node may still reply: it may have lost its connection just after the request arrived, for
+//! example because the action restarts the network. So the client gives up only on a node that has announced
+//! its stop, or that no region knows.
+//!
+//! The search goes to the whole fleet, so later batches reuse its result. Their nodes have also ignored a
+//! ping that is newer than their request.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,31 +35,58 @@ const NAMED: usize = 10;
 const OVERTIME_MAX: Duration = Duration::from_millis(500);
 /// The state of an offline node that has announced no stop, or that no region knows.
 const NOT_CONNECTED: &str = "not connected";
+/// The time for which a search stays valid for later batches.
+const REUSE_MAX: Duration = Duration::from_secs(60);
+
+/// The result of a search for all nodes.
+pub(crate) struct Survey {
+    started: Instant,
+    /// The judgement, which is empty if the search has failed.
+    judgement: Box<Judgement>,
+    /// The nodes that have answered anything during the search, at most [`ANSWERS_MAX`].
+    alive: BTreeSet<String>,
+    /// True if the search has ended without a result, because all suspects had answered.
+    is_abandoned: bool,
+}
+
+impl Survey {
+    /// Returns true if this search is too old, and a new one is likely to end the wait for a suspect.
+    fn is_worth_repeating(&self, suspects: &BTreeSet<String>) -> bool {
+        self.started.elapsed() > REUSE_MAX
+            && (self.is_abandoned || !Absent::of(suspects.clone(), self).offline.is_empty())
+    }
+}
 
 /// The nodes that have answered nothing, each with its state for people if that is known.
 #[derive(Debug, Default)]
 pub(super) struct Absent {
-    /// Those that are proven to be offline.
+    /// Those that are proven to be offline, and from which no reply can follow.
     pub(super) offline: BTreeMap<String, Option<&'static str>>,
     pub(super) unproven: BTreeMap<String, Option<&'static str>>,
 }
 
 impl Absent {
-    fn of(nodes: BTreeSet<String>, search: &Judgement) -> Self {
+    fn of(nodes: BTreeSet<String>, survey: &Survey) -> Self {
+        let search = &survey.judgement;
         // A node that no reached region knows may be in one that the search has skipped.
         let has_skipped_region = search.has_obstacle()
             || !search.excluded_regions().is_empty()
             || search.unasked_regions().values().any(|reason| *reason == Unasked::Stopped);
-        let (missed, is_proven) = (search.missed(), search.has_heard_all_nodes());
+        let missed = search.missed();
+        let is_proven = search.has_heard_all_nodes() && survey.alive.len() < ANSWERS_MAX;
         let mut absent = Self::default();
         for node in nodes {
-            let state = match missed.values().filter_map(|region| region.named.get(&node)).min() {
+            let absence = missed.values().filter_map(|region| region.named.get(&node)).min();
+            let state = match absence {
                 Some(Absence::Stopped) => Some("stopped"),
                 Some(Absence::Disconnected) => Some(NOT_CONNECTED),
                 Some(Absence::Silent) => None,
+                // The node was connected during an earlier batch.
+                None if survey.alive.contains(&node) => None,
                 None => (is_proven && !has_skipped_region).then_some(NOT_CONNECTED),
             };
-            let is_offline = is_proven && state.is_some();
+            let is_offline =
+                is_proven && state.is_some() && absence != Some(&Absence::Disconnected);
             if is_offline { &mut absent.offline } else { &mut absent.unproven }.insert(node, state);
         }
         absent
@@ -71,17 +105,24 @@ impl Absent {
 }
 
 /// Checks which of the `suspects` are offline, at most until the request's timeout. Leaves out those that
-/// answer anything meanwhile. Replies to the request wait in the exchange.
+/// answer anything meanwhile. Replies to the request wait in the exchange. `survey` is the command's latest
+/// search.
 pub(super) async fn check(
     exchange: &mut Exchange<'_>,
     collective: &Collective,
     action: (&str, &str),
     mut suspects: BTreeSet<String>,
+    survey: &mut Option<Survey>,
     until: Instant,
 ) -> Absent {
     if suspects.is_empty() {
         return Absent::default();
     }
+    if let Some(earlier) = survey.as_ref().filter(|it| !it.is_worth_repeating(&suspects)) {
+        return Absent::of(suspects, earlier);
+    }
+    let started = Instant::now();
+    let mut alive = BTreeSet::new();
     let (client, deferred) = exchange.lend_client();
     let mut heard = |event| {
         let (sender, other) = match event {
@@ -94,6 +135,9 @@ pub(super) async fn check(
         };
         if let Some(sender) = sender {
             suspects.remove(&sender);
+            if alive.len() < ANSWERS_MAX {
+                alive.insert(sender);
+            }
         }
         if deferred.len() < ANSWERS_MAX {
             deferred.extend(other);
@@ -106,25 +150,30 @@ pub(super) async fn check(
     let limit = until.min(deadline(Instant::now(), patience));
     let searched = timeout_at(limit, search_all(client, collective, action, &mut heard)).await;
     (client.last_sent, client.regions) = (last_sent, regions);
-    if client.stop.is_cancelled() || Instant::now() >= until {
-        return Absent::default();
-    }
-    Absent::of(suspects, &searched.unwrap_or_default())
+    let absent = if let Some(judgement) = searched.unwrap_or_else(|_| Some(Box::default())) {
+        let is_abandoned = suspects.is_empty();
+        Absent::of(suspects, survey.insert(Survey { started, judgement, alive, is_abandoned }))
+    } else {
+        let unproven = suspects.into_iter().map(|node| (node, None)).collect();
+        Absent { unproven, ..Absent::default() }
+    };
+    if client.stop.is_cancelled() || Instant::now() >= until { Absent::default() } else { absent }
 }
 
-/// Searches for all nodes. The judgement is empty if that fails, or if no gateway could judge the search.
+/// Searches for all nodes. The judgement is empty if that fails. Sends nothing and returns `None` if the search
+/// could prove nothing, because no gateway answers, or a region is lost or halted.
 async fn search_all(
     client: &mut Client,
     collective: &Collective,
     (agent, action): (&str, &str),
     heard: &mut (dyn FnMut(CheckEvent) -> Continue + Send),
-) -> Box<Judgement> {
+) -> Option<Box<Judgement>> {
     let caller = client.signer().caller().to_string();
     let intent = Intent { caller, agent: agent.to_owned(), action: Some(action.to_owned()) };
     let mut pass_on = |event| _ = heard(CheckEvent::Other(event));
     let routes = about_routes(client, intent.clone(), collective, &mut pass_on).await;
-    if !matches!(routes, Ok(Finding::Judged(_))) {
-        return Box::default();
+    if !matches!(&routes, Ok(Finding::Judged(routes)) if !routes.has_blocked_region()) {
+        return None;
     }
     let search = Search {
         collective,
@@ -136,8 +185,8 @@ async fn search_all(
         thoroughness: Thoroughness::Names,
     };
     match search::check(client, &search, heard).await {
-        Ok(Finding::Judged(judgement)) => judgement,
-        Ok(Finding::Unanswered(_) | Finding::Unneeded) | Err(_) => Box::default(),
+        Ok(Finding::Judged(judgement)) => Some(judgement),
+        Ok(Finding::Unanswered(_) | Finding::Unneeded) | Err(_) => Some(Box::default()),
     }
 }
 

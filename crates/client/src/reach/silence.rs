@@ -12,7 +12,8 @@ use antiphon_wire::reach::Intent;
 use antiphon_wire::{Collective, Filter, Identity};
 use tokio::time::{Instant, timeout_at};
 
-use super::{Finding, about_routes, offline};
+use super::offline::{self, Survey};
+use super::{Finding, about_routes};
 use crate::client::{Exchange, ExchangeError, Heard, Next, Targets};
 use crate::discovery::{ANSWERS_MAX, send_ping};
 use crate::text::{clean_line, some_nodes};
@@ -48,6 +49,8 @@ pub(crate) struct SilenceWatch<'a> {
     /// The additional time that the nodes get for each ping or request, because there are so many.
     delay: Duration,
     stage: Stage,
+    /// The command's latest search for all nodes, which each batch passes on to the next.
+    pub(crate) survey: Option<Survey>,
 }
 
 enum Stage {
@@ -87,7 +90,7 @@ impl<'a> SilenceWatch<'a> {
         delay: Duration,
     ) -> Self {
         let stage = Stage::BeforeRules(Instant::now() + ASK_AFTER);
-        Self { collective, agent, action, guess, delay, stage }
+        Self { collective, agent, action, guess, delay, stage, survey: None }
     }
 
     /// Waits for the next reply like [`Exchange::next`]. Returns each cause of silence as trouble, and times
@@ -202,7 +205,9 @@ impl<'a> SilenceWatch<'a> {
         ping.check_at = None;
         let suspects = silent & &ping.unanswered;
         let action = (self.agent, self.action);
-        let mut absent = offline::check(exchange, self.collective, action, suspects, until).await;
+        let mut absent =
+            offline::check(exchange, self.collective, action, suspects, &mut self.survey, until)
+                .await;
         for node in absent.offline.keys() {
             ping.unanswered.remove(node);
             ping.unable.insert(node.clone());

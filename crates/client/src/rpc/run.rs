@@ -12,7 +12,7 @@ use super::{Call, CallError, Gathered, INVALID_REPLY, Progress, Recipients, pati
 use crate::client::{Exchange, Next, Targets, deadline};
 use crate::discovery::Continue;
 use crate::job::{NodeResult, State};
-use crate::reach::{RouteWatch, SilenceWatch};
+use crate::reach::{RouteWatch, SilenceWatch, Survey};
 use crate::regions::Place;
 use crate::request::Ask;
 use crate::results::{Results, RpcReply, Stats, Status};
@@ -40,6 +40,8 @@ pub(super) struct Run<'a, 'c> {
     pub(super) recipients: Recipients,
     /// The names in the current batch from which a reply is missing, unless all recipients are awaited.
     silent: BTreeSet<String>,
+    /// The search for all nodes that an earlier batch has made.
+    survey: Option<Survey>,
 }
 
 impl<'a, 'c> Run<'a, 'c> {
@@ -76,6 +78,7 @@ impl<'a, 'c> Run<'a, 'c> {
             namesakes: BTreeSet::new(),
             recipients: Recipients::Awaited,
             silent: BTreeSet::new(),
+            survey: None,
         })
     }
 
@@ -128,7 +131,8 @@ impl<'a, 'c> Run<'a, 'c> {
             self.send(group).await?;
             let mut watch = self.watch(group);
             let gathered = self.gather(group, watch.as_mut(), progress).await;
-            if let Some(watch) = watch {
+            if let Some(mut watch) = watch {
+                self.survey = watch.survey.take();
                 watch.close(&mut self.exchange).await;
             }
             if gathered? == Continue::No {
@@ -170,7 +174,9 @@ impl<'a, 'c> Run<'a, 'c> {
         self.silent = nodes.iter().map(Identity::to_string).collect();
         let Call { collective, ddl, action, .. } = self.call;
         let action = (ddl.metadata.name.as_str(), *action);
-        Some(SilenceWatch::new(collective, action, guess, patience_for(nodes.len())))
+        let mut watch = SilenceWatch::new(collective, action, guess, patience_for(nodes.len()));
+        watch.survey = self.survey.take();
+        Some(watch)
     }
 
     /// Collects replies until the batch is complete. Late replies to earlier batches count too.

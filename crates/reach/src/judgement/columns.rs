@@ -52,7 +52,7 @@ impl Judgement {
     }
 
     /// Returns true if a region should get it, but is lost or halted.
-    pub(crate) fn has_blocked_region(&self) -> bool {
+    pub fn has_blocked_region(&self) -> bool {
         self.rows.values().any(|row| row.access == Access::Blocked)
     }
 

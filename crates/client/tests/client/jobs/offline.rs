@@ -43,7 +43,7 @@ async fn offline_node_is_named_and_not_awaited() {
     for (options, code, named) in [
         ("-I a -I off", 2, "off (stopped)"),
         ("-I off", 3, "off (stopped)"),
-        ("-I a -I off.far.us -j", 2, "off.far.us (not connected)"),
+        ("-I a -I off -j", 2, "off (stopped)"),
         ("-I a -I unknown", 2, "unknown (not connected)"),
     ] {
         let (ended, took) = timed(&site, &disable(options)).await;
@@ -51,6 +51,42 @@ async fn offline_node_is_named_and_not_awaited() {
         assert_ends(&ended, code, &format!("warning: not waiting for offline nodes: {named}\n"));
         assert!(took < SOON, "{options}: {took:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn disconnected_node_is_awaited_because_it_may_have_the_request() {
+    let (site, _) = with_offline_nodes().await;
+    site.lists.confirm();
+
+    let (ended, took) = timed(&site, &disable("-I a -I off.far.us")).await;
+
+    assert_ends(&ended, 2, "a ping either: off.far.us (not connected)\n");
+    assert!(took >= TIMEOUT, "{took:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn batches_share_one_search() {
+    let (site, _) = with_offline_nodes().await;
+    site.lists.set(&["off2"], Absence::Stopped);
+    site.lists.confirm();
+    site.run(&disable("-I a -I off"), &[]).await;
+    let one_search = broadcasts(&site);
+
+    let (ended, took) = timed(&site, &disable("-I a -I off -I off2 --batch 1")).await;
+
+    assert_ends(&ended, 2, "not waiting for offline nodes: off2 (stopped)\n");
+    assert!(took < TIMEOUT && broadcasts(&site) == 2 * one_search, "{took:?}, {ended:#?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn fleet_is_not_searched_while_a_region_is_lost() {
+    let (site, us) = with_offline_nodes().await;
+    site.lists.confirm();
+    us.set(Us::Lost);
+
+    let (ended, took) = timed(&site, &disable("-I a -I off")).await;
+
+    assert!(took >= TIMEOUT && broadcasts(&site) == 0, "{took:?}, {ended:#?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -107,7 +143,8 @@ async fn late_region_does_not_delay_the_warning() {
 
     let ended = site.run(&disable("-I off.far.us"), &[]).await;
 
-    assert_ends(&ended, 2, "warning: waiting up to 1m 35s for nodes");
+    // A lost region rules out the search, so the warning follows the ping, about two seconds after the request.
+    assert_ends(&ended, 2, "warning: waiting up to 1m 3");
 }
 
 #[tokio::test(start_paused = true)]
