@@ -2,7 +2,8 @@
 //!
 //! A slow node may need a minute for its reply, whereas a node that was restarting has lost the poll for good.
 //! The client cannot tell them apart. So it keeps polling while earlier polls are unanswered, and takes the
-//! reply to any of them. All polls share one subscription.
+//! reply to any of them. The interval doubles meanwhile, so that an overloaded node gets few polls. All polls
+//! share one subscription.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -95,6 +96,26 @@ struct Watch {
 struct Unanswered {
     first: Instant,
     latest: Instant,
+    /// The time between the last two polls, or zero after the first.
+    interval: Duration,
+}
+
+impl Unanswered {
+    fn new(at: Instant) -> Self {
+        Self { first: at, latest: at, interval: Duration::ZERO }
+    }
+
+    fn on_poll(&mut self, at: Instant) {
+        self.interval = at.saturating_duration_since(self.latest);
+        self.latest = at;
+    }
+
+    /// Returns the time of the next poll, which is at least `wait_min` after the latest.
+    fn next_poll(&self, wait_min: Duration) -> Instant {
+        // A node that has rebooted meanwhile is polled in the last round before it would count as silent.
+        let last_round = self.first + SILENT_AFTER.saturating_sub(PAUSE_MAX);
+        (self.latest + self.interval * 2).min(last_round).max(self.latest + wait_min)
+    }
 }
 
 impl Watch {
@@ -144,8 +165,9 @@ impl Watch {
         // This waits for a lost broker, so that its absence does not count against the nodes.
         exchange.flush().await?;
         let (now, wait) = (Instant::now(), REPEAT_AFTER + patience_for(self.open.len()));
-        let is_due =
-            |node: &&Identity| self.unanswered.get(*node).is_none_or(|it| it.latest + wait <= now);
+        let is_due = |node: &&Identity| {
+            self.unanswered.get(*node).is_none_or(|it| it.next_poll(wait) <= now)
+        };
         let due: Vec<_> = self.open.keys().filter(is_due).cloned().collect();
         if due.is_empty() {
             return Ok(());
@@ -153,7 +175,7 @@ impl Watch {
         exchange.renew_id()?;
         let at = exchange.send(ask, Targets::Nodes(&due)).await?;
         for node in due {
-            self.unanswered.entry(node).or_insert(Unanswered { first: at, latest: at }).latest = at;
+            self.unanswered.entry(node).or_insert_with(|| Unanswered::new(at)).on_poll(at);
         }
         Ok(())
     }
@@ -250,5 +272,24 @@ impl Watch {
             self.known.entry(node).or_insert(running);
         }
         self.known.into_values().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn interval_doubles_until_the_last_round() {
+        let start = Instant::now();
+        let mut polls = Unanswered::new(start);
+
+        let seconds = [(); 6].map(|()| {
+            let at = polls.next_poll(REPEAT_AFTER);
+            polls.on_poll(at);
+            (at - start).as_secs()
+        });
+
+        assert_eq!(seconds, [5, 15, 35, 75, 155, 165]);
     }
 }

@@ -76,7 +76,9 @@ async fn killed_task_is_silent_with_its_message_and_does_not_run_again() {
 
 #[tokio::test(start_paused = true)]
 async fn node_that_has_lost_a_poll_is_polled_again_soon() {
-    for (down_seconds, expected) in [(5, "a disk full"), (150, "a disk full"), (600, "a silent")] {
+    for (down_seconds, limit_seconds, expected) in
+        [(5, 25, "a disk full"), (150, 190, "a disk full"), (600, 620, "a silent")]
+    {
         let (site, _) = Site::of_machines(&["a"]).await;
         machines::with("a", |machine| machine.is_busy = true);
         let reset = async {
@@ -86,7 +88,7 @@ async fn node_that_has_lost_a_poll_is_polled_again_soon() {
             machines::with("a", |a| (a.is_busy, a.is_broken) = (false, true));
             site.set_power("a", true);
         };
-        let (line, patience) = (site.task(), Duration::from_secs(down_seconds + 20));
+        let (line, patience) = (site.task(), Duration::from_secs(limit_seconds));
 
         let (ended, ()) = tokio::join!(timeout(patience, site.run(&line, &[])), reset);
 
