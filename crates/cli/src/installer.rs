@@ -33,6 +33,7 @@ use std::{collections::BTreeSet, fmt::Display, path::Path};
 
 use antiphon_gateway::config::Problems;
 use anyhow::anyhow;
+use tokio::signal::unix::{SignalKind, signal};
 
 pub(crate) use self::plan::text::regions_section;
 use self::{apply::Written, folder::Folder, notes::Notes, plan::Plan, read::Machine};
@@ -44,10 +45,10 @@ const COLLECTIVE_DEFAULT: &str = "mcollective";
 /// The command that changes an installed gateway, before its options.
 const AGAIN: &str = "antiphon config new --install";
 
-/// The error for Ctrl-C.
+/// The error for Ctrl-C, SIGTERM and SIGHUP.
 #[derive(Debug, thiserror::Error)]
 #[error("interrupted: run the same command again to resume")]
-struct Interrupted;
+struct Interrupted(SignalKind);
 
 /// Runs the command. A peer that has no gateway yet is not an error, because one region has to be the
 /// first.
@@ -58,10 +59,10 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     folder::require_root()?;
     let folder = Folder::of_service()?;
     crate::runtime::runtime()?.block_on(install(args, &folder)).inspect_err(|failure| {
-        if failure.error.is::<Interrupted>() {
+        if let Some(Interrupted(kind)) = failure.error.downcast_ref::<Interrupted>() {
             message(failure);
             // A shell stops its script only if the signal itself has ended the command.
-            signal_hook::low_level::emulate_default_handler(signal_hook::consts::SIGINT).ok();
+            signal_hook::low_level::emulate_default_handler(kind.as_raw_value()).ok();
         }
     })
 }
@@ -97,17 +98,25 @@ async fn prepare<'a>(
     Ok((plan, written))
 }
 
-/// Turns Ctrl-C during a long step into an error, so that the collected warnings are still printed.
+/// Turns a signal during a long step into an error, so that the collected warnings are still printed.
 async fn unless_interrupted<T>(
     step: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {
-    tokio::select! {
+    // A handler would undo the effect of `nohup`.
+    let handles_hangup = !antiphon_client::may_ignore_hangup();
+    let interrupted = tokio::select! {
         biased;
-        Ok(()) = tokio::signal::ctrl_c() => {
-            Err(Failure::unanswered(Interrupted))
-        }
-        result = step => result,
-    }
+        Some(error) = interruption(SignalKind::interrupt()) => error,
+        Some(error) = interruption(SignalKind::terminate()) => error,
+        Some(error) = interruption(SignalKind::hangup()), if handles_hangup => error,
+        result = step => return result,
+    };
+    Err(Failure::unanswered(interrupted))
+}
+
+/// Waits for a signal. Installs the handler when it is first polled, and returns `None` if that fails.
+async fn interruption(kind: SignalKind) -> Option<Interrupted> {
+    signal(kind).ok()?.recv().await.map(|()| Interrupted(kind))
 }
 
 /// Prints the reasons why a gateway would not start.

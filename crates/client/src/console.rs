@@ -1,6 +1,6 @@
 //! The input and output of a command, and its interruption by the user.
 
-mod signals;
+pub(crate) mod signals;
 
 use std::io::{self, IsTerminal as _, Read, Write};
 

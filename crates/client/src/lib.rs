@@ -50,6 +50,8 @@ pub use client::{Client, Exchange, ExchangeError, Next, Targets};
 pub use connect::{ConnectError, connect, tls_options};
 pub use connection::{Connection, ConnectionError};
 pub use console::Console;
+#[doc(hidden)]
+pub use console::signals::may_ignore_hangup;
 pub use environment::Environment;
 pub use error::one_line;
 pub use fabric::{Fabric, MissingRegion, ReachFuture, ReachQuery, away_line};

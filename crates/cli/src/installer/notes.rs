@@ -16,7 +16,8 @@ pub(crate) struct Notes {
 }
 
 impl Notes {
-    /// Records a detected value. It is printed only if the run fails, which a wrong value may explain.
+    /// Records a detected value. The full list is printed only if the run fails, which a wrong value may
+    /// explain.
     pub(crate) fn value(&mut self, label: &str, value: impl Display, source: &str) {
         self.values.push(clean_line(&format!("{label:<12} {value}  ({source})")).into_owned());
     }

@@ -110,8 +110,24 @@ pub(super) fn result(
     if plan.run != Run::Later || !next.is_empty() || !difference::changes(plan).is_empty() {
         next.push(last_step(running));
     }
-    let [advice, warnings] = advice_and_warnings(plan, config, running, notes);
+    let [mut advice, warnings] = advice_and_warnings(plan, config, running, notes);
+    advice.extend(plan.peering.as_deref().filter(|_| plan.run != Run::Later).map(detected_values));
     paragraphs([state, next, advice, warnings])
+}
+
+/// Returns the line with the detected values that the operator of a new gateway should verify.
+fn detected_values(peering: &Peering) -> String {
+    let sources = &peering.site.sources;
+    let crl = sources
+        .crl
+        .as_ref()
+        .map_or_else(|| "no CRL".to_owned(), |file| format!("the CRL {}", file.display()));
+    let text = format!(
+        "The gateway advertises {}, and uses the CA {} with {crl}.",
+        peering.advertise,
+        sources.ca.display()
+    );
+    clean_line(&text).into_owned()
 }
 
 fn paragraphs<const N: usize>(paragraphs: [Vec<String>; N]) -> String {

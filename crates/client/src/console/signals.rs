@@ -69,7 +69,7 @@ impl Listener {
 }
 
 /// Returns true if the process ignores SIGHUP, or if the system does not show that.
-fn may_ignore_hangup() -> bool {
+pub fn may_ignore_hangup() -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let mask = mask.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());

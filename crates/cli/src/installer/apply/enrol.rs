@@ -53,6 +53,7 @@ pub(crate) async fn obtain(args: &Args, plan: &Plan<'_>, notes: &mut Notes) -> R
     let trust = TrustBundle::from_file(&peering.site.sources.ca).map_err(Failure::usage)?;
     let ca = PuppetCa::new(address.to_string(), &trust);
     let enrolment = Enrolment { folder: plan.folder, peering, address, ca };
+    let earlier_warnings = notes.warnings.len();
     let mut waiting = Vec::new();
     for request in &plan.requests {
         waiting.extend(enrolment.submit(request, notes).await?);
@@ -63,6 +64,8 @@ pub(crate) async fn obtain(args: &Args, plan: &Plan<'_>, notes: &mut Notes) -> R
     let wait = args.peers.wait.unwrap_or(WAIT_DEFAULT);
     // The operator should see whose callers the key will serve before signing it.
     notes.details.drain(..).for_each(message);
+    // The terminal may be gone by the end of the wait, and the next run cannot detect autosigning.
+    notes.warnings.iter().skip(earlier_warnings).for_each(message);
     enrolment.show_requests(&waiting, wait);
     enrolment.wait_for(waiting, wait).await
 }

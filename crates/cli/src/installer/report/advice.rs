@@ -180,7 +180,7 @@ fn way_to_stay_local(config: &Config) -> String {
     let region = &config.region;
     if config.federation.contains_key(region.as_str()) {
         format!(
-            "add --federations {region}. Choria's client then needs its brokers in \
+            "add --federations {region} to antiphon req or choria req. Choria's client then needs its brokers in \
              plugin.choria.federation_middleware_hosts"
         )
     } else {

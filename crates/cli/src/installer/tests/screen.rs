@@ -18,6 +18,7 @@ async fn first_installation_fits_in_twenty_lines() {
 
         assert!(text.starts_with("Gateway eu-broker is running in region eu."), "{text}");
         assert!(text.lines().count() <= 20, "{text}");
+        assert!(text.contains("The gateway advertises ") && text.contains(" CRL"), "{text}");
         assert!(text.find("As root on").unwrap() < text.find("run in both").unwrap(), "{text}");
     }
 }
