@@ -47,7 +47,7 @@ impl Folder {
             successor.follows(&name, begun_ms).then_some(successor)
         })?;
         Some(format!(
-            "job {second} ({action}) has taken its nodes from job {name}, and may have reversed it. Retrying or continuing {name} would send {} to its remaining nodes even so; if you do that, repeat the command of job {second} too",
+            "job {second} ({action}) has run after job {name}. If you continue {name}, more nodes run {}; rerun {second} afterwards",
             header.action()
         ))
     }

@@ -57,6 +57,9 @@ pub(crate) fn steps(
     lines.extend(for_regions(name, progress, detail));
     if detail == Detail::All && progress.count(State::is_waiting) > 0 {
         lines.push(format!("To continue without a missed node: antiphon jobs dismiss {name} NODE"));
+        lines.push(format!(
+            "To continue without all missed nodes: antiphon jobs dismiss {name} --missed"
+        ));
     }
     lines
 }

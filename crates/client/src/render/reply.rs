@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use antiphon_output::human;
 use serde_json::{Map, Value};
 
 use super::layout::Layout;
@@ -156,12 +157,24 @@ fn text(value: &Value, prefix: usize, layout: Layout) -> String {
 /// Formats each summary on one line if none has several entries, and otherwise like [`summaries`].
 pub(crate) fn brief_summaries(results: &Results, action: &Action, layout: Layout) -> String {
     let mut out = String::new();
-    for (output, summary) in summarise(action, &results.replies) {
+    let all = summarise(action, &results.replies);
+    let is_alone = all.len() == 1;
+    for (output, summary) in all {
         match summary.lines().as_slice() {
             [] => {}
             [line] if !line.contains('\n') => {
-                let title = format!("Summary of {}:", action.heading(&output));
-                out.push_str(&format!("{} {}\n", layout.style.bright(&title), line.trim()));
+                let mut title = format!("Summary of {}:", action.heading(&output));
+                let mut text = line.trim().to_owned();
+                if let Summary::Counts { counts, format: None } = &summary
+                    && let Some((value, count)) = counts.first_key_value()
+                {
+                    text = format!("{value} on {}", human::count(*count, "node"));
+                    // The heading can seem to contradict the value, as in "Enabled: disabled".
+                    if is_alone {
+                        "Summary:".clone_into(&mut title);
+                    }
+                }
+                out.push_str(&format!("{} {text}\n", layout.style.bright(&title)));
             }
             [_, ..] => return summaries(results, action, layout),
         }

@@ -14,6 +14,7 @@ use super::{FROM_JOB, JOB};
 use crate::cli::CommandError;
 use crate::cli::playbook::review_content;
 use crate::cli::session::Session;
+use crate::console::Console;
 use crate::discovery::Wanted;
 use crate::filter::{has_conditions, matcher_for};
 use crate::job::{
@@ -96,6 +97,16 @@ impl FirstJob {
         let selected: BTreeSet<_> = self.selected.iter().collect();
         self.unselected.nodes.retain(|node| !selected.contains(node));
         Ok(())
+    }
+
+    /// Drops the note about failed nodes if it could make cron send mail. A named job that is not finished
+    /// writes to standard error anyway.
+    pub(super) fn drop_note_if_quiet(&mut self, second: &Job, console: &Console) {
+        let is_at_terminal = console.progress;
+        let is_unfinished = second.is_named() && !second.progress().is_finished();
+        if !is_at_terminal && !is_unfinished {
+            self.failed.clear();
+        }
     }
 
     pub(super) fn take_selected(&mut self) -> Vec<Identity> {

@@ -92,6 +92,9 @@ impl JobSequence<'_> {
         if let (Some(first), Some(Source::Job { nodes, .. })) = (&mut first, &mut way.source) {
             *nodes = first.take_selected();
         }
+        if let Some(first) = &mut first {
+            first.drop_note_if_quiet(&open.job, session.console);
+        }
         let warning = first.map(|first| first.warning(&open.job)).unwrap_or_default();
         Box::pin(steps.catch_up(&mut open.job, session)).await?;
         open.job.set_stop_at(stop_at);

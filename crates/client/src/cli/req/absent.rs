@@ -3,6 +3,7 @@
 //! A list does not show the regions of its nodes. After the request, a node in a lost region would
 //! look like one that has acted without answering, and could never be asked again.
 
+use antiphon_output::human;
 use antiphon_wire::Identity;
 
 use crate::cli::CommandError;
@@ -72,8 +73,8 @@ pub(super) async fn take(
     mark_harmless(session.client);
     found.reach.examine_last_request(Audience::Selected, purpose, session).await;
     session.console.warn(&format!(
-        "the request is not sent to listed nodes that do not reply to a ping: {}; finish the job when they are back",
-        absent.len()
+        "the request is not sent to {} that did not reply to a ping; finish the job later",
+        human::count(absent.len() as u64, "listed node")
     ));
     Ok(absent)
 }

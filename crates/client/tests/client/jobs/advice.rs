@@ -257,6 +257,7 @@ async fn unfinished_job_has_a_short_screen_and_leaves_dismissals_to_its_details(
     assert!(ended.err.ends_with("finish without it: antiphon jobs show x\n"), "{ended:#?}");
     let details = site.jobs("show x").await.out;
     assert!(details.contains("dismiss x --region us") && details.contains("dismiss x NODE"));
+    assert!(details.contains("dismiss x --missed"), "{details}");
 }
 
 #[tokio::test(start_paused = true)]

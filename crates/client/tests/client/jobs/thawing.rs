@@ -4,14 +4,17 @@ use super::reversing::{FREEZE, THAW, frozen};
 use super::{Site, assert_ends};
 use crate::machines;
 
-const REVERSED: &str = "job thaw (req puppet enable) has taken its nodes from job freeze";
+const REVERSED: &str = "job thaw (req puppet enable) has run after job freeze";
 const DISABLED: &str = "Could not disable Puppet: Already disabled";
 const ENABLED: &str = "Could not enable Puppet: Already enabled";
 
 #[track_caller]
 fn assert_warns_before(text: &str, advice: &str) {
     let (before, _) = text.split_once(advice).expect(text);
-    assert!(before.contains(REVERSED) && before.contains("send req puppet disable"), "{text}");
+    assert!(
+        before.contains(REVERSED) && before.contains("more nodes run req puppet disable"),
+        "{text}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -39,7 +42,12 @@ async fn thaw_names_the_failed_nodes_of_the_freeze_even_after_their_dismissal() 
 
     site.jobs("dismiss freeze --failed").await;
 
-    assert_ends(&site.run(THAW, &[]).await, 0, NOTE);
+    let again = site.run("req puppet enable --job again --from-job freeze", &[]).await;
+    assert_ends(&again, 0, NOTE);
+    for quiet in [THAW, "req puppet enable --from-job freeze -j"] {
+        let ended = site.run(quiet, &[]).await;
+        assert!(ended.code() == 0 && !ended.err.contains(NOTE), "{ended:#?}");
+    }
     let question = site.run("req puppet status --from-job freeze -j", &[]).await;
     assert_eq!((question.code(), question.err.as_str()), (0, ""));
 }
@@ -64,7 +72,7 @@ async fn expired_freeze_names_its_thaw_but_no_job_that_only_reads() {
     site.run(&format!("{FREEZE} --expires 0s"), &[]).await;
     site.run("req puppet status --job look --from-job freeze", &[]).await;
     let unwarned = site.run(FREEZE, &[]).await.err;
-    assert!(unwarned.contains("--except") && !unwarned.contains("reversed"), "{unwarned}");
+    assert!(unwarned.contains("--except") && !unwarned.contains("has run after"), "{unwarned}");
 
     site.run(THAW, &[]).await;
 
