@@ -227,8 +227,8 @@ impl NodeList {
         self.calendar.clone().steady(now).unix.min(now.unix).as_secs()
     }
 
-    /// Moves dates in the future to the present. They come from a clock that was ahead, and would
-    /// otherwise override every later change, because the newer entry wins.
+    /// Moves dates that are more than [`SKEW_MAX`] in the future to the present. They come from a clock
+    /// that was ahead, and would otherwise override every later change, because the newer entry wins.
     fn limit_dates(&mut self, now: Duration) {
         let latest = now + SKEW_MAX;
         if self.read_secs > latest.as_secs() {

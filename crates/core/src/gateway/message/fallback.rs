@@ -11,8 +11,8 @@
 //! because a service request must run only once.
 //!
 //! The invariant is that no region gets a request twice. So the second attempt goes only to regions
-//! that were left out of the first, and only after *every* chosen region has reported that it lacks
-//! the node or the service. A missing receipt causes no second attempt, because the request may
+//! that were left out of the first, and only after *every* region whose hints listed the node or the
+//! service has reported that it lacks it. A missing receipt causes no second attempt, because the request may
 //! have run.
 //!
 //! `parts/ledger/fallbacks.rs` stores the kept requests, and matches receipts with them.

@@ -43,8 +43,8 @@ pub(super) struct StoredOrder {
     pub(super) is_active: bool,
     /// True if this gateway follows the order's region and all its suppliers.
     pub(super) is_followed: bool,
-    /// False until [`TargetOrders::review`] has seen the order. Until then, the fields above are
-    /// estimates.
+    /// False until [`TargetOrders::review`] has seen the order. Until then, `state`, `is_active`
+    /// and `is_followed` are estimates.
     pub(super) is_reviewed: bool,
 }
 

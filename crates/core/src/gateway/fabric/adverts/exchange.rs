@@ -39,7 +39,8 @@ const ANSWER_WAIT: Duration = Duration::from_secs(5);
 /// Time after which a renewal is requested from all peers, because a gateway on the shortest path
 /// may lack the advert, or withhold it.
 const ASK_ALL_AFTER: Duration = Duration::from_secs(20);
-/// Time for which a request for a renewal is remembered, and so not repeated.
+/// Time for which a request for a renewal is remembered. Within it, the request is repeated only to ask
+/// all peers ([`ASK_ALL_AFTER`]), or if the peer that offers the advert changes.
 const REQUEST_MEMORY: Duration = Duration::from_secs(240);
 /// The longest pause between two digests, counted in checksums with the same difference. A
 /// difference lasts for as long as one end refuses an advert, and digests are large, so the pause
