@@ -275,7 +275,7 @@ impl Inquiry {
             Some(due) if due <= now => Step::Ask,
             Some(due) => Step::WaitUntil(due),
             None => {
-                let until = known.progress().map(|latest| latest + WINDOW);
+                let until = known.last_new_reply_at().map(|latest| latest + WINDOW);
                 until.filter(|until| now < *until).map_or(Step::End, Step::WaitUntil)
             }
         }

@@ -278,7 +278,7 @@ impl KnownNodes {
 
     /// Returns the time at which a known node last replied for the first time, in the regions from
     /// which more replies are expected.
-    pub(crate) fn progress(&self) -> Option<Duration> {
+    pub(crate) fn last_new_reply_at(&self) -> Option<Duration> {
         if self.thoroughness == Thoroughness::Numbers {
             return None;
         }

@@ -182,7 +182,7 @@ impl OrderStore {
         if entry.suppliers.len() > SUPPLIERS_MAX {
             return (false, Err(OrderRefusal::TooManySuppliers));
         }
-        match self.make_room(new) {
+        match self.evict_until_fits(new) {
             Ok(true) => {
                 self.add(new);
                 (true, result)
@@ -262,7 +262,7 @@ impl OrderStore {
         let stored = StoredOrder::new(entry, SharingState::Unsigned, true);
         // Our operator's order is stored even if the quota is full. `is_full` already limits the
         // number of our orders in force.
-        self.make_room(&stored).unwrap_or_default();
+        self.evict_until_fits(&stored).unwrap_or_default();
         self.add(&stored);
         Some(stored.entry)
     }
@@ -413,7 +413,7 @@ impl OrderStore {
 
     /// Evicts orders from the quota of a new order until the new one fits. Returns false if the new
     /// order is less important than all that could be evicted, and should be ignored.
-    fn make_room(&mut self, new: &StoredOrder) -> Result<bool, OrderRefusal> {
+    fn evict_until_fits(&mut self, new: &StoredOrder) -> Result<bool, OrderRefusal> {
         let (quota, stop) = (new.quota(), &new.entry.order.stop);
         let is_in_quota = |stored: &StoredOrder| stored.quota() == quota;
         let need = self

@@ -189,7 +189,7 @@ impl HintStore {
     }
 
     /// Starts the expiry time of a gateway's hints, because links no longer lead to it.
-    pub(crate) fn release(&mut self, gateway: &GatewayId, now: Duration) {
+    pub(crate) fn start_expiry(&mut self, gateway: &GatewayId, now: Duration) {
         let entries = self.entries.range_mut(summary_of(gateway)..);
         for (_, entry) in entries.take_while(|(key, _)| key.gateway == *gateway) {
             entry.refreshed = now;

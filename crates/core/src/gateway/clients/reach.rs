@@ -293,7 +293,7 @@ impl AnswerBuilder<'_> {
             report.tallies.extend(tally.map(|tally| (self.gateway.me.gateway.to_string(), tally)));
             report.lost_sibling = view.troubles.lost_gateways.first().map(ToString::to_string);
         }
-        report.federation = self.federation_name(&view.region);
+        report.federation = self.federation_for_agent_recheck(&view.region);
         if !report.is_local {
             report.tallies = self.gateway.counting.tallies(self.question, &view.region, self.now);
             report.early_tallies =
@@ -331,7 +331,7 @@ impl AnswerBuilder<'_> {
 
     /// Returns the federation name by which the client can repeat its search for an agent in this
     /// region alone.
-    fn federation_name(&self, region: &RegionId) -> Option<Cluster> {
+    fn federation_for_agent_recheck(&self, region: &RegionId) -> Option<Cluster> {
         let Self { gateway, question, .. } = *self;
         if question.wanted_agent.is_none()
             || question.scope.is_none()

@@ -110,7 +110,7 @@ impl Gateway {
         if step == FrameStep::Wait
             && let Some(request) = self.traffic.discovery_for_away_site(end, self.view())
         {
-            self.counting.on_site_skipped(request, &end.to);
+            self.counting.on_dropped_for_away_site(request, &end.to);
             step = FrameStep::Drop(DropReason::Away);
         }
         self.take_step(step, queued, None);

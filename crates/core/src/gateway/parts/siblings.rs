@@ -145,7 +145,11 @@ impl Siblings {
 
     /// Announces that this gateway is about to join the queue groups. If it dies right after that, its
     /// siblings then know that its connection swallows replies.
-    pub(crate) fn announce_join(&mut self, ours: Beacon, view: FabricView<'_>) -> Action {
+    pub(crate) fn announce_before_joining_groups(
+        &mut self,
+        ours: Beacon,
+        view: FabricView<'_>,
+    ) -> Action {
         let beacon = Beacon { joined: true, regions: 0, ..ours };
         self.publish_extra_beacon(beacon, view.config, view.now.mono)
     }

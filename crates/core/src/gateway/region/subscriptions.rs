@@ -15,7 +15,8 @@ impl Gateway {
         } else if wanted && (inside || self.broker.queue_groups().is_apart()) {
             if !inside {
                 let beacon = self.profile().beacon();
-                self.actions.push(self.siblings.announce_join(beacon, view!(self)));
+                self.actions
+                    .push(self.siblings.announce_before_joining_groups(beacon, view!(self)));
             }
             for intake in self.broker.enter_groups(&self.config, &self.rules, &mut self.actions) {
                 self.ledger.on_subscribed(&intake, self.now);

@@ -385,7 +385,9 @@ impl Adverts {
         let mut messages: BTreeMap<LinkId, Vec<AdvertKey>> = BTreeMap::new();
         for (key, source) in wanted {
             let earlier = self.renewals.get(&key);
-            let Some(request) = next_request(earlier, source, waiting, now.mono) else { continue };
+            let Some(request) = due_renewal_request(earlier, source, waiting, now.mono) else {
+                continue;
+            };
             self.renewals.insert(key.clone(), request);
             let Some(Advert { draft, .. }) = self.get(&key) else { continue };
             match source {
@@ -408,7 +410,7 @@ impl Adverts {
 }
 
 /// Returns the request to make for a renewal, or `None` if an earlier one may still be answered.
-fn next_request(
+fn due_renewal_request(
     earlier: Option<&RenewalRequest>,
     source: RenewalSource,
     waiting: LinkId,

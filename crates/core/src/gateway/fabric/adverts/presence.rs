@@ -65,7 +65,7 @@ impl Presences {
         }
     }
 
-    fn doubt(&mut self, key: AdvertKey, doubt: AdvertDoubt) {
+    fn mark_outdated_or_invalid(&mut self, key: AdvertKey, doubt: AdvertDoubt) {
         if self.doubted.get(&key) != Some(&AdvertDoubt::Invalid)
             && self.doubted.insert(key, doubt).is_none()
         {
@@ -107,7 +107,7 @@ impl Adverts {
         let key = draft.key();
         let known = self.get(&key).map(|known| &known.draft);
         if known.is_some_and(|known| known.region == draft.region && known.stamp < draft.stamp) {
-            self.presences.doubt(key, AdvertDoubt::Superseded);
+            self.presences.mark_outdated_or_invalid(key, AdvertDoubt::Superseded);
         }
     }
 
@@ -125,7 +125,7 @@ impl Adverts {
             let Some(ours) = ours.map(|it| it.draft.stamp) else { continue };
             let presences = &mut self.presences;
             if key.kind == AdvertKind::Topology && ours.incarnation > theirs.incarnation {
-                presences.doubt(key.clone(), AdvertDoubt::Superseded);
+                presences.mark_outdated_or_invalid(key.clone(), AdvertDoubt::Superseded);
             } else if ours == *theirs
                 && presences.doubted.get(key) == Some(&AdvertDoubt::Superseded)
             {
@@ -165,8 +165,10 @@ impl Adverts {
     /// Doubts the adverts of these gateways, because their signatures can no longer be verified.
     pub(crate) fn on_unverified(&mut self, gateways: Vec<GatewayId>) {
         for gateway in gateways {
-            self.presences
-                .doubt(AdvertKey { gateway, kind: AdvertKind::Topology }, AdvertDoubt::Invalid);
+            self.presences.mark_outdated_or_invalid(
+                AdvertKey { gateway, kind: AdvertKind::Topology },
+                AdvertDoubt::Invalid,
+            );
         }
     }
 
@@ -201,7 +203,7 @@ impl Adverts {
         let next_hops = self.find_next_hops(peers, |_| true, |_| true);
         let held = self.holdable(next_hops.keys(), &doubted);
         for gateway in self.database.hold(held, now) {
-            self.hints.release(&gateway, now);
+            self.hints.start_expiry(&gateway, now);
         }
         let database = &self.database;
         let absent = database.topologies().filter(|(gateway, ..)| !database.holds(gateway));

@@ -124,7 +124,7 @@ impl AttendanceCalls {
 
 impl Counting {
     /// Notes that a discovery was dropped instead of waiting for a site that is away.
-    pub(crate) fn on_site_skipped(&mut self, request: &RequestId, site: &RegionId) {
+    pub(crate) fn on_dropped_for_away_site(&mut self, request: &RequestId, site: &RegionId) {
         let search = self.searches.get_mut(request);
         if let Some(census) = search.and_then(|search| search.regions.get_mut(site)) {
             census.calls.is_skipped = true;

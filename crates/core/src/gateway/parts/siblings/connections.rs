@@ -274,7 +274,7 @@ impl Siblings {
         self.pings.task.wake();
     }
 
-    pub(crate) fn on_ping(
+    pub(crate) fn on_ping_report(
         &mut self,
         ping: &BrokerPing,
         config: &Config,
