@@ -29,7 +29,7 @@ pub struct AgentDdl {
     /// General properties of the agent.
     pub metadata: Metadata,
     /// The actions of the agent.
-    #[serde(default, deserialize_with = "nullable")]
+    #[serde(default, deserialize_with = "without_nulls")]
     pub actions: Vec<Action>,
 }
 
@@ -68,7 +68,7 @@ pub struct Action {
     #[serde(default, deserialize_with = "nullable_entries")]
     pub output: BTreeMap<String, Output>,
     /// The summaries of outputs over all replies.
-    #[serde(default, deserialize_with = "or_default")]
+    #[serde(default, deserialize_with = "summaries")]
     pub aggregate: Vec<Aggregate>,
 }
 
@@ -182,6 +182,20 @@ fn nullable<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
 fn nullable_elements<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
     let elements: Vec<Option<String>> = nullable(deserializer)?;
     Ok(elements.into_iter().map(Option::unwrap_or_default).collect())
+}
+
+/// Reads a list that may be null, and skips the elements that are.
+fn without_nulls<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    deserializer: D,
+) -> Result<Vec<T>, D::Error> {
+    let elements: Vec<Option<T>> = nullable(deserializer)?;
+    Ok(elements.into_iter().flatten().collect())
+}
+
+/// Reads the summaries of an action as [`or_default`] does, and skips those that are null.
+fn summaries<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Aggregate>, D::Error> {
+    let elements: Vec<Option<Aggregate>> = or_default(deserializer)?;
+    Ok(elements.into_iter().flatten().collect())
 }
 
 /// Reads a map that may be null, and whose values may be.

@@ -174,12 +174,13 @@ async fn conflicting_inputs_get_a_warning_at_a_terminal() {
 fn null_is_read_as_an_empty_value() {
     let input = json!({"type": null, "optional": null, "maxlength": null, "list": null});
     let actions = json!([
+        null,
         {"action": "bare", "input": null, "output": null, "aggregate": null, "display": null},
         {
             "action": "full",
             "input": {"a": input, "b": {"type": "list", "list": ["x", null]}},
             "output": {"c": null},
-            "aggregate": [{"function": "summary", "args": ["c"]}, {"function": null, "args": null}],
+            "aggregate": [null, {"function": "summary", "args": ["c"]}, {"function": null, "args": null}],
         },
     ]);
     let metadata = json!({"name": "site", "version": null, "timeout": null, "service": null});
