@@ -64,9 +64,7 @@ pub enum FilterError {
         query: String,
     },
     /// A value of `-I` is a range of names, as a table prints it.
-    #[error(
-        "-I does not accept a range such as {range:?}, because a printed list may be cut; to select the nodes of a row, ask the question with --show-if OUTPUT=VALUE -j, and pipe that into this command with --nodes -"
-    )]
+    #[error("-I does not accept a range such as {range:?}, {RANGE_ADVICE} --nodes -")]
     Range {
         /// The value.
         range: String,
@@ -178,8 +176,11 @@ fn is_regex(word: &str) -> bool {
     word.len() > 1 && word.starts_with('/') && word.ends_with('/')
 }
 
+/// The reason why ranges are refused, and what to do instead. The option that reads the pipe follows.
+pub(crate) const RANGE_ADVICE: &str = "because a printed list may be cut; to select the nodes of a row, ask the question with --show-if OUTPUT=VALUE -j, and pipe that into this command with";
+
 /// Returns true if a word has numbers in brackets, as in `web[01-18,28].eu`.
-fn is_range(word: &str) -> bool {
+pub(crate) fn is_range(word: &str) -> bool {
     let mut lists = word.split('[').skip(1).filter_map(|rest| Some(rest.split_once(']')?.0));
     lists.any(|list| {
         list.starts_with(|first: char| first.is_ascii_digit())

@@ -313,6 +313,17 @@ mod tests {
     }
 
     #[test]
+    fn range_is_refused_with_the_way_to_select_its_nodes() {
+        for text in ["web[01-05].us\n", "web[01-18,28].ap", "db1.eu web[1,3].eu", "db1\nweb[1-2]"] {
+            for (purpose, end) in [(Purpose::Ask, "--nodes -"), (Purpose::Spare, "--except -")] {
+                let error = Names::new(purpose).read(text, ListFormat::Guess).unwrap_err();
+                assert!(error.contains("a range") && error.ends_with(end), "{text}: {error}");
+            }
+        }
+        assert_eq!(names("db1 # not web[1-2]", ListFormat::Guess).unwrap(), ["db1"]);
+    }
+
+    #[test]
     fn every_usual_form_names_the_same_nodes() {
         for text in [
             "n1.example.net\n\n# no\n n2 # yes\n",
@@ -357,7 +368,7 @@ mod tests {
     fn what_is_no_name_is_refused_with_its_line() {
         for (text, error) in [
             ("n1\nn 2", "\"n 2\" is not an identity"),
-            ("n1\n\nweb[1-3]\n", "\"web[1-3]\" is not an identity: it contains '[' (line 3)"),
+            ("n1\n\nweb[1-3]\n", "line 3: a range such as \"web[1-3]\" is not accepted"),
             ("[\"n1\",\n\"n2:22\"]", "it contains ':' (line 2)"),
             ("[\"n1\",\n7]", "7 is not the name of a node"),
             ("a: b", "\"a: b\" is not an identity"),

@@ -9,6 +9,7 @@ use super::records::{Record, Records, SEPARATORS, before_comment, lines, unquote
 use super::row::{Label, Row, words};
 use super::spellings::abbreviations;
 use super::{ListFormat, NAMES_MAX, Names, Purpose, is_full_name, node, rundeck};
+use crate::filter::{RANGE_ADVICE, is_range};
 
 /// The names that spreadsheets give to a last row with totals.
 const SUMS: [&str; 4] = ["total", "totals", "grand total", "sum"];
@@ -74,6 +75,7 @@ fn read_plain(records: Records<'_>, names: &mut Names) -> Result<(), String> {
     for record in records {
         let record = record?;
         check_formula(&record)?;
+        check_range(&record, names.purpose)?;
         if has_column_behind_comment(record.text) {
             return Err(no_header(record.line));
         }
@@ -96,6 +98,20 @@ fn read_plain(records: Records<'_>, names: &mut Names) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Refuses a range of names that was copied from the table of `--group`.
+fn check_range(record: &Record<'_>, purpose: Purpose) -> Result<(), String> {
+    let mut words = before_comment(record.text).split_whitespace();
+    let Some(range) = words.find(|word| is_range(word)) else { return Ok(()) };
+    let option = match purpose {
+        Purpose::Ask => "--nodes",
+        Purpose::Spare => "--except",
+    };
+    let line = record.line;
+    Err(format!(
+        "line {line}: a range such as {range:?} is not accepted, {RANGE_ADVICE} {option} -"
+    ))
 }
 
 /// Returns true for a line such as `#4711,db1.example.net`, which is a row of a table and no comment.
