@@ -15,6 +15,7 @@ use clap::Args;
 use tokio::time::Instant;
 
 pub(super) use found::Found;
+pub(super) use gaps::report as report_gaps;
 
 use super::CommandError;
 use super::answering::{answering, mark_harmless};

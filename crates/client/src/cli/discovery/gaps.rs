@@ -12,7 +12,7 @@ use crate::job::{JobError, JobName};
 use crate::shortfall::Shortfall;
 
 /// Repeats the warnings of the earlier command. Returns the gaps that this one does not allow either.
-pub(super) fn report(gaps: Missing, allowed: &[String], console: &mut Console) -> Missing {
+pub(in crate::cli) fn report(gaps: Missing, allowed: &[String], console: &mut Console) -> Missing {
     let warnings = gaps.regions.iter().map(|lost| lost.sentence()).chain(gaps.sources.clone());
     for warning in warnings {
         console.warn(&format!("the list of nodes may be incomplete: {warning}"));

@@ -21,7 +21,7 @@ use crate::cli::{
     progress::call_with_bar,
 };
 use crate::client::Client;
-use crate::discovery::Wanted;
+use crate::discovery::{Discovered, Wanted};
 use crate::job::{Job, Scope};
 use crate::limit::{Limit, Pick};
 use crate::playbook::{Fleet, Name, Playbook, some_nodes};
@@ -242,13 +242,16 @@ async fn one_set(
     let wrong = |detail| PlaybookError::Nodes { set: name.to_owned(), detail };
     let way = DiscoveryArgs::default();
     if !set.command.is_empty() {
-        let names = printed(&set.command, context.folder).await.map_err(wrong)?;
-        let (mut nodes, silent) = answering(names, &wanted.collective, session).await?;
+        let list = printed(&set.command, context.folder).await.map_err(wrong)?;
+        let (mut nodes, silent) = answering(list.nodes, &wanted.collective, session).await?;
         let mut reach = Reach::default();
         let purpose = way.purpose(session.client, &wanted);
         if !silent.is_empty() {
             reach.examine_last_request(Audience::Selected, purpose, session).await;
         }
+        // This applies to later runs of a job too, because a refused first run already creates it.
+        let allowed = &session.client.allow_missing_regions;
+        reach.shortfall.add_regions(discovery::report_gaps(list.gaps, allowed, session.console));
         reach.leave_out_excluded(&mut nodes, purpose, session).await.map_err(CommandError::from)?;
         return Ok(Members {
             collective: wanted.collective,
@@ -303,7 +306,7 @@ fn check_names(nodes: &[Identity], duplicates: &[Identity]) -> Result<(), String
 }
 
 /// Runs a program and reads node names from its output.
-async fn printed(command: &[String], folder: &Path) -> Result<Vec<Identity>, String> {
+async fn printed(command: &[String], folder: &Path) -> Result<Discovered, String> {
     let name = command.first().map_or("", String::as_str);
     let program = Program {
         words: command,
@@ -318,7 +321,7 @@ async fn printed(command: &[String], folder: &Path) -> Result<Vec<Identity>, Str
     let text = Text::decode(&output.stdout.bytes).content;
     let list =
         crate::discovery::parse_list(&text, crate::discovery::ListFormat::Guess, Path::new(name));
-    list.map(|list| list.nodes).map_err(|error| crate::one_line(&error))
+    list.map_err(|error| crate::one_line(&error))
 }
 
 /// Runs an action of an agent that every node has. Returns the data of the successful replies.

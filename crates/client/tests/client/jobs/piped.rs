@@ -72,3 +72,20 @@ async fn except_accepts_a_result_that_lacks_a_region() {
     let ended = site.run("req puppet enable", &[&file]).await;
     assert_eq!((ended.code(), site.acted()), (0, vec!["c".to_owned()]), "{ended:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn playbook_notices_the_region_that_the_output_of_a_command_lacks() {
+    let (site, file) = Site::with_result(Us::Lost, "").await;
+    let step = "{name: thaw, on: fleet, action: puppet.enable}";
+    let line = site.playbook(&format!("{{command: [/bin/cat, '{file}']}}"), step);
+    // A paused clock would skip to the timeout of the program.
+    tokio::time::resume();
+
+    for options in ["", "--job thaw", "--job thaw"] {
+        let refused = site.run(&format!("{line} {options}"), &[]).await;
+        assert_eq!((refused.code(), site.acted().len()), (2, 0), "{refused:?}");
+        assert!(refused.err.contains(WARNING), "{refused:?}");
+    }
+    let allowed = site.run(&format!("{line} --allow-missing-regions us"), &[]).await;
+    assert_eq!((allowed.code(), site.acted().len()), (0, 2), "{allowed:?}");
+}
