@@ -54,7 +54,7 @@ pub(super) fn with_job<E>(
         client.region(node).or(own(node)).or_else(|| missed.get(node).copied())
     });
     let save_error = located.and_then(|()| job.close()).err().map(|error| one_line(&error));
-    // The job may have no file yet, because its action changes nothing, or the first attempt has failed.
+    // The job may have no file yet, because the first attempt to store it has failed.
     let needs_file = run.offer == Offer::Always && job.progress().excludes_any();
     let settings =
         client.job_settings.as_ref().filter(|_| needs_file && client.stores_unnamed_jobs);

@@ -32,6 +32,8 @@ pub(in crate::cli) struct JobSequence<'a> {
     pub(in crate::cli) limit: Option<Limit>,
     pub(in crate::cli) stop_at: Option<Count>,
     pub(in crate::cli) acting: Acting,
+    /// True if a job without a name is stored before its first request.
+    pub(in crate::cli) is_stored: bool,
     /// True if the requests change nothing, so that the user can simply repeat them.
     pub(in crate::cli) is_harmless: bool,
 }
@@ -84,8 +86,18 @@ impl JobSequence<'_> {
         steps: &impl CommandSteps,
         session: &mut Session<'_>,
     ) -> Result<Exit, CommandError> {
-        let Self { work, mut way, wanted, discovery, batch, limit, stop_at, acting, is_harmless } =
-            self;
+        let Self {
+            work,
+            mut way,
+            wanted,
+            discovery,
+            batch,
+            limit,
+            stop_at,
+            acting,
+            is_stored,
+            is_harmless,
+        } = self;
         Box::pin(way.check_list_for_job(wanted, session)).await?;
         let mut first = Box::pin(FirstJob::read(&work, wanted, session)).await?;
         let mut open = open_after(first.as_mut(), work, Access::Append, session).await?;
@@ -126,7 +138,7 @@ impl JobSequence<'_> {
         chosen.keep_in_reserve(candidates, pick);
 
         begin(&mut job, &chosen.found.nodes, acting, session.client).await?;
-        if !is_harmless && !chosen.found.nodes.is_empty() {
+        if is_stored && !chosen.found.nodes.is_empty() {
             store(&mut job, session.client);
         }
         // The client marks each batch as asked in this job before it publishes the batch.

@@ -28,6 +28,9 @@ use crate::results::{Results, Stats};
 use crate::rollout::{FollowedWork, avoid_splay};
 use crate::rpc::{Call, Gathered, Recipients, send_only};
 
+/// The agent whose requests are not stored as jobs, unless they have a name.
+const UNSTORED_AGENT: &str = "rpcutil";
+
 /// A request, checked as far as possible without a broker.
 pub(super) struct Plan {
     pub(super) ddl: AgentDdl,
@@ -154,6 +157,7 @@ impl ReqArgs {
             limit: plan.limit,
             stop_at,
             acting: if plan.wait.is_some() { Acting::Followed(None) } else { Acting::Action },
+            is_stored: self.agent != UNSTORED_AGENT,
             is_harmless: changes_nothing(&self.agent, &self.action),
         };
         sequence.run(&RequestSteps { args: self, plan }, session).await

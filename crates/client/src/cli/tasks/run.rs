@@ -230,6 +230,7 @@ impl RunArgs {
             limit: *limit,
             stop_at: job::stop_at(&self.batch, session.client)?,
             acting: Acting::Task(run.id.request_id().clone()),
+            is_stored: true,
             is_harmless: false,
         };
         let steps = TaskSteps { args: self, plan, run: &run, wanted: &wanted };

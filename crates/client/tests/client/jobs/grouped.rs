@@ -110,3 +110,13 @@ async fn only_an_action_that_may_change_nodes_gets_advice_on_except() {
         assert_eq!(ended.err.contains("--except"), has_advice, "{ended:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn question_is_stored_as_a_job_unless_it_is_for_rpcutil() {
+    let (site, _us) = Site::listed(&["a"]).await;
+    for action in ["rpcutil ping", "puppet status"] {
+        site.run(&format!("req {action}"), &[]).await;
+    }
+    let jobs = site.jobs("-j").await.out;
+    assert!(jobs.contains("req-puppet-status.") && !jobs.contains("rpcutil"), "{jobs}");
+}
