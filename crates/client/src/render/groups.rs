@@ -3,12 +3,14 @@
 mod excerpt;
 mod layout;
 mod lines;
+mod pattern;
 mod row;
 mod sum_label;
 mod summary;
 
 use self::layout::Layout;
 use self::lines::{INDENT, Text};
+use self::pattern::Patterns;
 use self::row::{Detail, Label, Row};
 use self::summary::{Planned, SummedUp, sum_up};
 use super::Style;
@@ -28,8 +30,7 @@ const FEW_ARE_EQUAL: &str =
     "Few replies are equal. To compare only some outputs, use --group-by with any of:";
 /// The last note of a table that leaves something out. It does not advise to repeat the command, which
 /// may have changed the nodes.
-const SHORTENED: &str =
-    "Shortened to fit the screen; with --group | less, the table shows everything";
+const SHORTENED: &str = "Shortened to fit the screen. In a pipe, --group prints the whole table";
 
 /// The amounts of detail for a terminal, from the most to the least.
 const DETAILS: [Detail; 5] = [
@@ -71,9 +72,9 @@ struct Rows<'g> {
 /// Formats the table.
 pub(crate) fn groups_text(groups: &Groups<'_>, form: Form) -> String {
     let width = form.space.map_or(WIDTH, |space| space.columns.max(WIDTH_MIN));
-    let rows = Rows::of(groups, form);
+    let mut rows = Rows::of(groups, form);
     let mut layout = Layout::new(groups, &rows, width, form);
-    let shortened = form.space.map(|space| shorten(groups, &rows, &mut layout, space.lines));
+    let shortened = form.space.map(|space| shorten(groups, &mut rows, &mut layout, space.lines));
     let Text { lines: shortened, is_cut } = shortened.unwrap_or_default();
     let whole = rows.all().filter(|_| form.space.is_none()).flat_map(|row| row.lines(&layout));
     let mut notes = notes(groups, &layout);
@@ -86,30 +87,36 @@ pub(crate) fn groups_text(groups: &Groups<'_>, form: Form) -> String {
 /// then sums up rows.
 fn shorten(
     groups: &Groups<'_>,
-    rows: &Rows<'_>,
+    rows: &mut Rows<'_>,
     layout: &mut Layout<'_>,
     lines_max: usize,
 ) -> Text {
+    let patterns = Patterns::learn(groups, layout, &mut rows.values);
+    let rows = &*rows;
     let height = |layout: &Layout<'_>| lines_max.saturating_sub(1 + notes(groups, layout).len());
     let (first_height, note) = (height(layout), note_on_cut(layout.width).len());
     let fits = |text: &Text, height| text.lines.len() + usize::from(text.is_cut) * note <= height;
     if rows.all().nth(first_height).is_none() {
         let all: Vec<_> = rows.all().collect();
-        if let Some(text) = drafts(&all, layout, &DETAILS).find(|text| fits(text, first_height)) {
+        let mut drafts = drafts(&all, layout, &patterns, &DETAILS);
+        if let Some(text) = drafts.find(|text| fits(text, first_height)) {
             return text;
         }
     }
-    let mut summed_up = sum_up(rows, layout, first_height.saturating_sub(note));
+    let odd_nodes = patterns.totals(&rows.values, layout.width);
+    let reserved = note + usize::from(odd_nodes.is_some());
+    let mut summed_up = sum_up(rows, layout, first_height.saturating_sub(reserved));
     // Wider labels may have moved the common domain from its heading into a note.
     let height = height(layout);
     if height < first_height {
-        summed_up = sum_up(rows, layout, height.saturating_sub(note));
+        summed_up = sum_up(rows, layout, height.saturating_sub(reserved));
     }
     let SummedUp { rows: planned, totals } = summed_up;
     let rows: Vec<_> = planned.iter().map(Planned::row).collect();
-    let height = height.saturating_sub(usize::from(totals.is_some()));
-    let fitting = drafts(&rows, layout, &DETAILS).find(|text| fits(text, height));
-    let bare = || drafts(&rows, layout, &[Detail::BARE]).next();
+    let totals: Vec<_> = totals.into_iter().chain(odd_nodes).collect();
+    let height = height.saturating_sub(totals.len());
+    let fitting = drafts(&rows, layout, &patterns, &DETAILS).find(|text| fits(text, height));
+    let bare = || drafts(&rows, layout, &patterns, &[Detail::BARE]).next();
     let mut lines = fitting.or_else(bare).unwrap_or_default().lines;
     lines.extend(totals);
     Text { lines, is_cut: true }
@@ -119,10 +126,11 @@ fn shorten(
 fn drafts<'a>(
     rows: &'a [&Row<'_>],
     layout: &'a Layout<'_>,
+    patterns: &Patterns<'_>,
     details: &'a [Detail],
 ) -> impl Iterator<Item = Text> {
     let long_values = rows.iter().map(|row| row.start(layout, Detail::BARE).long_values);
-    let excerpts = excerpt::compare(long_values.collect(), layout.width);
+    let excerpts = excerpt::compare(long_values.collect(), patterns, layout.width);
     details.iter().map(move |detail| {
         let mut text = Text::default();
         for (row, excerpts) in rows.iter().zip(&excerpts) {

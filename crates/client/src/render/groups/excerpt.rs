@@ -10,7 +10,7 @@
 //! ```
 //!
 //! Values are compared after they are wrapped, so that a difference at the end of a long line is found too.
-//! Only the rows on the screen are compared, so the work does not grow with the fleet.
+//! Only the rows on the screen are compared. What the rest of the fleet has is known from [`Patterns`].
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use antiphon_output::human;
 
 use super::lines::{self, INDENT, Text, width_of};
+use super::pattern::{Agreement, Patterns};
 
 /// The start of the further lines of a value. It keeps a node's text from passing for a row.
 const QUOTE: &str = "    | ";
@@ -25,6 +26,7 @@ const QUOTE: &str = "    | ";
 const QUOTE_REST: &str = " ...| ";
 /// The start of a line that the first value has, and this one lacks.
 const LACKS: &str = "    lacks | ";
+const RESPACED: &str = "(differs only in spaces or line endings)";
 const ELLIPSIS: &str = "...";
 /// The highest line number that fits before the `|`.
 const NUMBER_MAX: usize = 9999;
@@ -51,6 +53,7 @@ pub(super) struct Excerpt<'a> {
 struct Piece {
     /// The number of its line, from 1.
     number: usize,
+    agreement: Agreement,
     text: String,
 }
 
@@ -61,12 +64,15 @@ enum Role {
     /// The value with which the others are compared.
     First,
     Later,
+    /// The value differs from the first one only in spaces or line endings.
+    Respaced,
 }
 
 struct Difference {
     /// The index of the piece that differs, or before which one is missing.
     position: usize,
     missing: Option<String>,
+    agreement: Agreement,
 }
 
 /// The pieces of one text that another lacks, each with its index and the number of shared pieces before it.
@@ -96,22 +102,28 @@ impl LongValue<'_> {
         lines::cell(self.text, width.saturating_sub(width_of(&lead))).map(|text| lead + &text)
     }
 
-    fn pieces(self, width: usize) -> Vec<Piece> {
+    fn pieces(self, patterns: &Patterns<'_>, width: usize) -> Vec<Piece> {
+        let mut agreements = patterns.agreements(self.name, self.text).into_iter();
         let mut pieces = Vec::new();
         let mut wrapped = Vec::new();
         for (number, line) in (1..).zip(self.text.trim_end().lines()) {
             lines::wrap(line, width - QUOTE.len(), &mut wrapped);
-            pieces.extend(wrapped.drain(..).map(|text| Piece { number, text }));
+            let agreement = agreements.next().unwrap_or(Agreement::All);
+            pieces.extend(wrapped.drain(..).map(|text| Piece { number, agreement, text }));
         }
         pieces
     }
 }
 
 /// Compares the long values of all rows on a screen, column by column. Returns an excerpt for each.
-pub(super) fn compare<'a>(rows: Vec<Vec<LongValue<'a>>>, width: usize) -> Vec<Vec<Excerpt<'a>>> {
+pub(super) fn compare<'a>(
+    rows: Vec<Vec<LongValue<'a>>>,
+    patterns: &Patterns<'_>,
+    width: usize,
+) -> Vec<Vec<Excerpt<'a>>> {
     let excerpt = |value: LongValue<'a>| Excerpt {
         value,
-        pieces: value.pieces(width),
+        pieces: value.pieces(patterns, width),
         role: Role::Alone,
         differences: Vec::new(),
     };
@@ -146,19 +158,28 @@ fn compare_column(column: &mut [&mut Excerpt<'_>]) {
         removed.iter().for_each(|(index, _)| {
             lacked_by.get_mut(*index).into_iter().for_each(|count| *count += 1);
         });
-        let mut differences = differences(&added, &removed, &first.pieces);
+        let mut differences = differences(&added, &removed, &excerpt.pieces, &first.pieces);
         // Two rows may differ from the first in the same line, which then does not tell them apart.
-        differences.sort_by_cached_key(|Difference { position, missing }| match missing {
-            Some(text) => count - holders_of(text),
-            None => excerpt.pieces.get(*position).map_or(0, |piece| holders_of(&piece.text)),
+        differences.sort_by_cached_key(|Difference { position, missing, agreement }| {
+            let rows = match missing {
+                Some(text) => count - holders_of(text),
+                None => excerpt.pieces.get(*position).map_or(0, |piece| holders_of(&piece.text)),
+            };
+            (*agreement, rows)
         });
+        let (own, usual) = (excerpt.value.text, first.value.text);
+        let is_respaced = differences.is_empty()
+            && own != usual
+            && own.split_whitespace().eq(usual.split_whitespace());
         excerpt.differences = differences;
-        excerpt.role = Role::Later;
+        excerpt.role = if is_respaced { Role::Respaced } else { Role::Later };
     }
     let mut lacked: Vec<_> = lacked_by.into_iter().enumerate().filter(|(_, by)| *by > 0).collect();
     lacked.sort_by_key(|(_, by)| Reverse(*by));
-    first.differences =
-        lacked.into_iter().map(|(position, _)| Difference { position, missing: None }).collect();
+    let lacked =
+        lacked.into_iter().filter_map(|(position, _)| Difference::at(position, &first.pieces));
+    first.differences = lacked.collect();
+    first.differences.sort_by_key(|difference| difference.agreement);
     first.role = Role::First;
 }
 
@@ -195,19 +216,36 @@ fn only_in(pieces: &[Piece], other: &[Piece], start: usize) -> Unshared {
 }
 
 /// Returns the added pieces, and the removed ones that nothing has replaced.
-fn differences(added: &Unshared, removed: &Unshared, first: &[Piece]) -> Vec<Difference> {
-    let own = added.iter().map(|(position, _)| Difference { position: *position, missing: None });
+fn differences(
+    added: &Unshared,
+    removed: &Unshared,
+    pieces: &[Piece],
+    first: &[Piece],
+) -> Vec<Difference> {
+    let own = added.iter().filter_map(|(position, _)| Difference::at(*position, pieces));
     let missing = removed.iter().filter_map(|(index, shared)| {
         let added_before = added.binary_search_by_key(shared, |(_, shared)| *shared).err()?;
-        let missing = Some(first.get(*index)?.text.clone());
-        Some(Difference { position: shared + added_before, missing })
+        let Piece { text, agreement, .. } = first.get(*index)?;
+        let missing = Some(text.clone());
+        Some(Difference { position: shared + added_before, missing, agreement: *agreement })
     });
     own.chain(missing).collect()
+}
+
+impl Difference {
+    fn at(position: usize, pieces: &[Piece]) -> Option<Self> {
+        Some(Self { position, missing: None, agreement: pieces.get(position)?.agreement })
+    }
 }
 
 impl Excerpt<'_> {
     /// Returns the name of the value, and at most `lines_max` of its lines.
     pub(super) fn text(&self, width: usize, lines_max: usize) -> Text {
+        if self.role == Role::Respaced {
+            let mut lines = Vec::new();
+            lines::wrap(&format!("{INDENT}{}: {RESPACED}", self.value.name), width, &mut lines);
+            return Text { lines, is_cut: true };
+        }
         if self.pieces.len() <= lines_max || self.value.on_one_line(width).is_some() {
             return Text { lines: self.value.lines(width), is_cut: false };
         }
@@ -216,14 +254,20 @@ impl Excerpt<'_> {
         let beginning = match self.role {
             Role::Alone => lines_max,
             Role::First if shown.is_empty() => lines_max.min(SHARED_LINES_MAX),
-            Role::First | Role::Later => 0,
+            Role::First | Role::Later | Role::Respaced => 0,
         };
-        let own = self.differences.iter().filter(|difference| difference.missing.is_none()).count();
-        let differing = self.differences.len() - shown.len();
-        let mut lines = vec![self.heading(differing, self.pieces.len() - own - beginning, width)];
+        let own = self.differences.iter().filter(|difference| difference.missing.is_none());
+        let own: HashSet<_> = own.map(|difference| difference.position).collect();
+        // A line that the rows on the screen share may still differ in those that are summed up.
+        let others = self.pieces.iter().enumerate().skip(beginning);
+        let (shared, unshared): (Vec<_>, Vec<_>) = others
+            .filter(|(position, _)| !own.contains(position))
+            .partition(|(_, piece)| piece.agreement == Agreement::All);
+        let differing = self.differences.len() - shown.len() + unshared.len();
+        let mut lines = vec![self.heading(differing, shared.len(), width)];
         lines.extend(self.pieces.iter().take(beginning).map(|piece| quote(QUOTE, &piece.text)));
         let mut previous = None;
-        for Difference { position, missing } in shown {
+        for Difference { position, missing, .. } in shown {
             match missing {
                 Some(text) => lines.push(missing_line(text, width)),
                 None => lines.extend(self.numbered(*position, previous.replace(*position))),
@@ -248,7 +292,7 @@ impl Excerpt<'_> {
 
     /// Returns a piece with the number of its line. `previous` is the index of the piece printed before it.
     fn numbered(&self, index: usize, previous: Option<usize>) -> Option<String> {
-        let Piece { number, text } = self.pieces.get(index)?;
+        let Piece { number, text, .. } = self.pieces.get(index)?;
         let before = index.checked_sub(1);
         let is_rest =
             before.and_then(|at| self.pieces.get(at)).is_some_and(|it| it.number == *number);

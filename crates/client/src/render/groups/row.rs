@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::excerpt::LongValue;
 use super::layout::{BELOW, GAP, Layout, Regions, region_name};
 use super::lines::{self, Filled, INDENT, Text, fill, pad, pad_left, width_of};
+use super::pattern::Oddity;
 use super::sum_label::{Kind, Summary};
 use crate::grouping::{Members, Ranges, Word};
 
@@ -54,6 +55,8 @@ pub(super) struct Row<'g> {
     pub(super) members: Cow<'g, Members<'g>>,
     /// The text that replaces a long list of names at a terminal, such as "all others".
     pub(super) stand_in: Option<&'static str>,
+    /// The rarest way in which its long values differ from those of most nodes. Only set at a terminal.
+    pub(super) oddity: Option<Oddity>,
     /// Folded only once, although a row may be tried with several amounts of detail.
     ranges: OnceCell<Ranges<'g>>,
 }
@@ -68,11 +71,17 @@ struct Names {
 
 impl<'g> Row<'g> {
     pub(super) fn new(label: Label<'g>, members: &'g Members<'g>) -> Self {
-        Self { label, members: Cow::Borrowed(members), stand_in: None, ranges: OnceCell::new() }
+        Self { members: Cow::Borrowed(members), ..Self::owning(label, Members::default()) }
     }
 
     pub(super) fn owning(label: Label<'g>, members: Members<'g>) -> Self {
-        Self { label, members: Cow::Owned(members), stand_in: None, ranges: OnceCell::new() }
+        Self {
+            label,
+            members: Cow::Owned(members),
+            stand_in: None,
+            oddity: None,
+            ranges: OnceCell::new(),
+        }
     }
 
     /// Returns the width of a label that spans the columns of the values. It includes a message that fits

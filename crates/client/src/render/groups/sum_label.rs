@@ -30,8 +30,11 @@ pub(super) struct Summary<'g> {
 impl<'g> Summary<'g> {
     /// Returns the label, however wide it is.
     pub(super) fn label(self, layout: &Layout<'_>) -> String {
-        let shared = self.shared(layout);
-        let label = format!("{} {}", shared.as_deref().unwrap_or(BELOW), self.remark(layout));
+        let shared = self.shared(layout).unwrap_or_else(|| BELOW.to_owned());
+        // Without the name of its column, `0 (297 variants)` would read like a number of nodes.
+        let column = layout.columns.first().filter(|_| shared.parse::<i64>().is_ok());
+        let name = column.map_or("", |column| &column.name);
+        let label = format!("{name} {shared} {}", self.remark(layout));
         label.trim_start().to_owned()
     }
 

@@ -6,7 +6,8 @@
 //! second one. Only if even that is too much do families share the row `(12 other values)`.
 //!
 //! Among rows and among families, the most frequent and the rarest take turns. The former show what is
-//! normal, and the latter are what the user is looking for.
+//! normal, and the latter are what the user is looking for. But rows with an [`Oddity`] come right after
+//! the first normal one, because sizes mean nothing if each node has its own row.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -14,6 +15,7 @@ use std::collections::{HashMap, HashSet};
 use super::Rows;
 use super::layout::{Layout, Regions};
 use super::lines::width_of;
+use super::pattern::Oddity;
 use super::row::{Detail, Label, Row};
 use super::sum_label::{Kind, Summary};
 use crate::grouping::Members;
@@ -117,7 +119,7 @@ fn merge_families<'g>(
 ) -> Option<Row<'g>> {
     let mut free = height.saturating_sub(1);
     let mut kept = HashSet::new();
-    for (index, family) in from_both_ends(families, |family| family.nodes) {
+    for (index, family) in by_interest(families, |family| family.nodes, Family::oddity) {
         let needed = family.least_height(measure);
         // A table without any value would be useless, even on a tiny screen.
         if needed > free && !kept.is_empty() {
@@ -135,6 +137,7 @@ fn merge_families<'g>(
             family.rows.iter().for_each(|row| members.extend(&row.members));
         }
     }
+    families.sort_by_key(|family| family.oddity().is_some());
     let summary = Summary { kind: Kind::AnyValue, rows: count, is_rest: false };
     (count > 0).then(|| Row::owning(Label::Sum(summary), members))
 }
@@ -148,7 +151,7 @@ fn keep_rows(families: &mut [&mut Family<'_, '_>], measure: Measure<'_>, mut fre
     // Each row takes a line, and the last one may take the place of the sum.
     let rows_max = free + 2;
     let turns = families.iter().map(|family| {
-        let order = from_both_ends(&family.rows, |row| row.members.count());
+        let order = by_interest(&family.rows, |row| row.members.count(), |row| row.oddity);
         order.map(|(index, _)| index).take(rows_max).collect::<Vec<_>>()
     });
     let turns: Vec<_> = turns.collect();
@@ -168,8 +171,35 @@ fn keep_rows(families: &mut [&mut Family<'_, '_>], measure: Measure<'_>, mut fre
     }
 }
 
-/// Returns items that are sorted by falling size in the order largest, smallest, second largest, and so on.
-fn from_both_ends<T>(items: &[T], size: impl Fn(&T) -> u64) -> impl Iterator<Item = (usize, &T)> {
+/// Returns items that are sorted by falling size in the order in which they get a place on the screen.
+fn by_interest<T>(
+    items: &[T],
+    size: impl Fn(&T) -> u64,
+    oddity: impl Fn(&T) -> Option<Oddity>,
+) -> impl Iterator<Item = (usize, &T)> {
+    // Each oddity gets one place before any gets a second.
+    let mut turns = HashMap::<_, usize>::new();
+    let mut odd = Vec::new();
+    for (index, item) in items.iter().enumerate() {
+        if let Some(oddity) = oddity(item) {
+            let turn = turns.entry(oddity).or_default();
+            *turn += 1;
+            odd.push((*turn, oddity, index));
+        }
+    }
+    odd.sort_unstable();
+    let normal = items.iter().position(|item| oddity(item).is_none());
+    let odd = odd.into_iter().map(|(_, _, index)| index);
+    let mut seen = HashSet::new();
+    let order = normal.into_iter().chain(odd).chain(from_both_ends(items, size));
+    order
+        .filter(move |index| seen.insert(*index))
+        .filter_map(|index| Some((index, items.get(index)?)))
+}
+
+/// Returns the indexes of items that are sorted by falling size in the order largest, smallest, second
+/// largest, and so on. Each appears twice.
+fn from_both_ends<T>(items: &[T], size: impl Fn(&T) -> u64) -> impl Iterator<Item = usize> {
     // Items of one size keep their order, so that equally rare rows are not taken from two ends.
     let mut end = items.len();
     let smallest = std::iter::from_fn(move || {
@@ -178,11 +208,7 @@ fn from_both_ends<T>(items: &[T], size: impl Fn(&T) -> u64) -> impl Iterator<Ite
         let start = rest.partition_point(|item| size(item) > least);
         Some(start..std::mem::replace(&mut end, start))
     });
-    let mut seen = HashSet::new();
-    let turns = (0..items.len()).zip(smallest.flatten()).flat_map(<[usize; 2]>::from);
-    turns
-        .filter(move |index| seen.insert(*index))
-        .filter_map(|index| Some((index, items.get(index)?)))
+    (0..items.len()).zip(smallest.flatten()).flat_map(<[usize; 2]>::from)
 }
 
 /// Returns the line that spares the reader from adding up the rows of a family.
@@ -209,6 +235,11 @@ fn totals(families: &[&mut Family<'_, '_>], layout: &Layout<'_>) -> Option<Strin
 }
 
 impl<'r, 'g> Family<'r, 'g> {
+    /// Returns the oddity of a family that has only odd rows.
+    fn oddity(&self) -> Option<Oddity> {
+        self.rows.iter().map(|row| row.oddity).min().flatten()
+    }
+
     /// Returns the number of lines that the family needs at least.
     fn least_height(&self, measure: Measure<'_>) -> usize {
         match self.rows.as_slice() {
@@ -247,6 +278,8 @@ impl<'r, 'g> Family<'r, 'g> {
                 members.extend(&row.members);
             }
         }
+        // Long values are compared with the first one on the screen, so that one must be normal.
+        planned.sort_by_key(|planned| planned.row().oddity.is_some());
         let sum = self.summary(self.kept.len()).map(|it| Row::owning(Label::Sum(it), members));
         planned.extend(sum.map(|row| Planned::Sum(Box::new(row))));
         planned

@@ -126,6 +126,71 @@ fn line_that_tells_a_row_from_the_other_odd_ones_comes_first() {
 }
 
 #[test]
+fn line_that_differs_on_every_node_does_not_hide_the_odd_ones() {
+    // The odd nodes may be sorted first or last, and the two lines may be neighbours.
+    for (odd_region, own_line) in [("us", 2), ("ap", 2), ("us", 22), ("eu", 24)] {
+        let text = outputs(|region, number| {
+            let mut lines = settings();
+            lines[own_line] = format!("ListenAddress {region}{number:03}");
+            let is_odd = region == odd_region && number <= 5;
+            lines[23] = format!("PermitRootLogin {}", if is_odd { "yes" } else { "no" });
+            lines
+        });
+        let shown: Vec<_> = text.lines().filter_map(|it| it.strip_prefix("  24| ")).collect();
+        assert!(shown.starts_with(&["PermitRootLogin no", "PermitRootLogin yes"]), "{text}");
+        assert!(text.contains("\nNodes that differ from most: 5 at line 24 of stdout\n"), "{text}");
+        assert!(text.contains("\nexitcode 0 (29") && !text.contains("27 shared"), "{text}");
+        assert_eq!(nodes_in_rows(&text, ""), 300, "{text}");
+    }
+}
+
+#[test]
+fn odd_line_comes_before_one_that_varies_by_role() {
+    let text = outputs(|region, number| {
+        let mut lines = settings();
+        lines[0] = format!("# role {}", number % 12);
+        match (region, number) {
+            ("us", ..=5) => lines[23] = "PermitRootLogin yes".to_owned(),
+            ("eu", 50) => lines.push("Match User guest".to_owned()),
+            _ => {}
+        }
+        lines
+    });
+    for line in ["  24| PermitRootLogin yes", "  29| Match User guest"] {
+        assert!(text.lines().any(|it| it == line), "{line}\n{text}");
+    }
+}
+
+#[test]
+fn odd_line_is_found_if_the_long_value_is_the_only_column() {
+    let entries = fleet(100, |region, number| {
+        let mut lines = settings();
+        lines[0] = format!("ListenAddress {region}{number:03}");
+        if (region, number) == ("eu", 50) {
+            lines.remove(23);
+        }
+        json!({"stdout": lines.join("\n")})
+    });
+    let chosen = Columns::Chosen(vec![Output::at("stdout")]);
+    let text = groups_text(&census(&entries).group(&chosen), TERMINAL);
+    assert!(text.contains("\n    lacks | Setting24 default\n"), "{text}");
+}
+
+#[test]
+fn difference_in_line_endings_or_spaces_is_named() {
+    let text = outputs(|region, number| {
+        let end = match (region, number) {
+            ("ap", 1) => "\r",
+            ("eu", 1) => " ",
+            _ => "",
+        };
+        settings().into_iter().map(|line| line + end).collect()
+    });
+    let remark = "\n    stdout: (differs only in spaces or line endings)\n";
+    assert_eq!(text.matches(remark).count(), 2, "{text}");
+}
+
+#[test]
 fn header_of_a_command_gives_way_to_its_figures() {
     let text = outputs(|region, number| {
         vec!["Filesystem Use% Mounted on".to_owned(), format!("/dev/{region} {number}% /")]
