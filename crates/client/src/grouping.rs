@@ -87,8 +87,8 @@ pub(crate) struct Census<'a> {
 pub(crate) struct Groups<'a> {
     /// The names of the outputs whose values the rows have.
     pub(crate) columns: Vec<String>,
-    /// True if the first column has the client's own words, so that `failed` there is not a node's text.
-    pub(crate) has_results: bool,
+    /// The column that has the client's own words, so that `failed` there is not a node's text.
+    pub(crate) result_column: Option<usize>,
     pub(crate) values: Vec<(Vec<Cow<'a, str>>, Members<'a>)>,
     /// The outputs that `--group-by` could name. Empty unless whole replies were compared, and few are equal.
     pub(crate) choices: Vec<&'a str>,
@@ -187,7 +187,7 @@ impl<'a> Census<'a> {
             others.entry(status).or_default().unnamed = numbers;
         }
         let division = columns.divide(&nodes, &replies);
-        let has_results = matches!(columns, Columns::LastRun);
+        let result_column = columns.result_column();
         let choices = columns.choices(&replies, division.values.len());
         let columns::Division { columns, values, row_of_reply } = division;
         let mut values: Vec<_> = values.into_iter().map(|row| (row, Members::default())).collect();
@@ -197,7 +197,7 @@ impl<'a> Census<'a> {
         }
         values
             .sort_by(|(a, of_a), (b, of_b)| of_b.nodes.len().cmp(&of_a.nodes.len()).then(a.cmp(b)));
-        Groups { columns, has_results, values, choices, others, blind, repeated }
+        Groups { columns, result_column, values, choices, others, blind, repeated }
     }
 }
 

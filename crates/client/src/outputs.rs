@@ -6,7 +6,7 @@ use std::borrow::Cow;
 
 use serde_json::{Map, Value};
 
-pub(crate) use self::last_run::{LastRun, RESULT};
+pub(crate) use self::last_run::{DETAIL, LastRun, RESULT};
 use crate::ddl::Action;
 
 /// An output of an action, or a value that is nested in it, such as `summary.resources.failed`.
@@ -17,8 +17,8 @@ pub(crate) struct Output {
     path: String,
     /// The value if a reply lacks the output.
     default: Option<Value>,
-    /// True if the value is not in the reply, but is the result of the Puppet run that it describes.
-    is_run_result: bool,
+    /// True if the value is not in the reply, but is the [`RESULT`] or [`DETAIL`] of the Puppet run that it describes.
+    is_added: bool,
 }
 
 /// A name that the DDL of an action does not declare.
@@ -33,7 +33,7 @@ pub(crate) struct UnknownOutput {
 impl Output {
     /// Returns the output at this path, whatever a DDL declares.
     pub(crate) fn at(path: &str) -> Self {
-        Self { name: path.to_owned(), path: path.to_owned(), default: None, is_run_result: false }
+        Self { name: path.to_owned(), path: path.to_owned(), default: None, is_added: false }
     }
 
     /// Returns this output under another name.
@@ -44,9 +44,10 @@ impl Output {
     /// Returns the output of an action that a user has named. Its case does not matter, because headings
     /// are printed in capitals. If the DDL declares no outputs, every name is accepted.
     pub(crate) fn of(agent: &str, action: &Action, typed: &str) -> Result<Self, UnknownOutput> {
-        let added = LastRun::is_in_replies(agent, action).then_some(RESULT);
-        if let Some(name) = added.filter(|name| name.eq_ignore_ascii_case(typed)) {
-            return Ok(Self { is_run_result: true, ..Self::at(name) });
+        let added = LastRun::is_in_replies(agent, action).then_some([RESULT, DETAIL]);
+        let added = added.into_iter().flatten();
+        if let Some(name) = added.clone().find(|name| name.eq_ignore_ascii_case(typed)) {
+            return Ok(Self { is_added: true, ..Self::at(name) });
         }
         if action.output.is_empty() {
             return Ok(Self::at(typed));
@@ -72,22 +73,35 @@ impl Output {
         })
     }
 
+    /// Returns true if the values are those of [`LastRun::RESULTS`].
+    pub(crate) fn is_run_result(&self) -> bool {
+        self.is_added && self.path == RESULT
+    }
+
     /// Returns the value in the data of a reply. An absent value is null.
     pub(crate) fn value<'a>(&'a self, data: &'a Map<String, Value>) -> Cow<'a, Value> {
-        if self.is_run_result {
-            return Cow::Owned(LastRun::of("", data).result.into());
+        if self.is_added {
+            return Cow::Owned(self.added_text("", data).into());
         }
         let in_other_case = || data.iter().find(|(key, _)| key.eq_ignore_ascii_case(&self.path));
         let value = in_object(data, &self.path).or_else(|| Some(in_other_case()?.1));
         Cow::Borrowed(value.or(self.default.as_ref()).unwrap_or(&Value::Null))
     }
 
-    /// Returns the value in the data of a reply as [`text`].
-    pub(crate) fn text<'a>(&'a self, data: &'a Map<String, Value>) -> Cow<'a, str> {
+    /// Returns the value in the reply of a node as [`text`].
+    pub(crate) fn text<'a>(&'a self, node: &str, data: &'a Map<String, Value>) -> Cow<'a, str> {
+        if self.is_added {
+            return self.added_text(node, data);
+        }
         match self.value(data) {
             Cow::Borrowed(value) => text(value),
             Cow::Owned(value) => text(&value).into_owned().into(),
         }
+    }
+
+    fn added_text(&self, node: &str, data: &Map<String, Value>) -> Cow<'static, str> {
+        let run = LastRun::of(node, data);
+        if self.is_run_result() { run.result().into() } else { run.detail().into() }
     }
 }
 

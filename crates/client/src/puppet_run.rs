@@ -77,7 +77,7 @@ pub(crate) struct ExpectedRun<'a> {
 }
 
 /// The result of a run that has ended.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RunResult {
     Changed,
     Unchanged,
@@ -177,12 +177,13 @@ impl<'a> RunSummary<'a> {
 
     /// Returns a counter of resources, such as `changed`.
     pub(crate) fn resources(self, name: &str) -> u64 {
-        self.field("resources", name).and_then(Value::as_u64).unwrap_or(0)
+        counter(self.section("resources"), name)
     }
 
     /// Returns the result of the run. Without a log in the reply, only the counters decide.
     pub(crate) fn judge(self, expected: ExpectedRun<'_>) -> RunVerdict {
         let log = self.log_after(expected.after);
+        let resources = self.section("resources");
         let errors: Vec<_> = log.into_iter().flatten().filter_map(LoggedError::read).collect();
         let text = |error: &LoggedError<'_>| error.text(expected.node);
         // Harmless errors, such as those of a custom fact, come before the one that has failed the run.
@@ -191,13 +192,13 @@ impl<'a> RunSummary<'a> {
             RunResult::Failed(format!(
                 "environment {applied} was applied instead of the requested one"
             ))
-        } else if let Some(reason) = self.failure_in_counters() {
+        } else if let Some(reason) = self.failure_in_counters(resources) {
             RunResult::Failed(cause.or(errors.first()).map_or(reason, text))
         } else if let Some(error) = errors.iter().find(|error| error.is_fatal()) {
             RunResult::Failed(text(error))
-        } else if self.resources("changed") > 0 {
+        } else if counter(resources, "changed") > 0 {
             RunResult::Changed
-        } else if self.field("events", "noop").and_then(Value::as_u64).unwrap_or(0) > 0 {
+        } else if counter(self.section("events"), "noop") > 0 {
             RunResult::Pending
         } else {
             RunResult::Unchanged
@@ -210,12 +211,14 @@ impl<'a> RunSummary<'a> {
     }
 
     /// Describes the failure that the counters show, for a run without an error to quote.
-    fn failure_in_counters(self) -> Option<String> {
-        let failed = self.resources("failed").max(self.resources("failed_to_restart"));
-        let is_complete = self.field("time", "catalog_application").is_some_and(Value::is_number);
+    fn failure_in_counters(self, resources: Option<&Value>) -> Option<String> {
+        let failed = counter(resources, "failed").max(counter(resources, "failed_to_restart"));
+        // Simulated nodes of 0.8.0 report no such time, and their runs are never interrupted.
+        let is_complete = self.field("time", "catalog_application").is_some_and(Value::is_number)
+            || self.0.get("simulated").is_some_and(|is_simulated| *is_simulated == true);
         match failed {
             0 if is_complete => None,
-            0 if self.resources("total") == 0 => Some("no catalog was applied".to_owned()),
+            0 if counter(resources, "total") == 0 => Some("no catalog was applied".to_owned()),
             0 => Some("the run was interrupted".to_owned()),
             1 => Some("1 resource failed".to_owned()),
             _ => Some(format!("{failed} resources failed")),
@@ -225,8 +228,9 @@ impl<'a> RunSummary<'a> {
     /// Returns the environment that was applied, if another one was requested. Puppet falls back to
     /// `production` without an error if the server does not know the requested one.
     fn other_environment(self, requested: Option<&str>) -> Option<String> {
+        let requested = requested?;
         let applied = self.field("application", "converged_environment")?.as_str()?;
-        (applied != requested?).then(|| error_text::one_line(applied))
+        (applied != requested).then(|| error_text::one_line(applied))
     }
 
     /// Returns the lines of the log, unless there are none from after this time.
@@ -236,8 +240,17 @@ impl<'a> RunSummary<'a> {
     }
 
     fn field(self, section: &str, name: &str) -> Option<&'a Value> {
-        self.0.get("summary")?.get(section)?.get(name)
+        self.section(section)?.get(name)
     }
+
+    fn section(self, name: &str) -> Option<&'a Value> {
+        self.0.get("summary")?.get(name)
+    }
+}
+
+/// Returns a counter in a section of a summary, or 0 if it is absent.
+fn counter(section: Option<&Value>, name: &str) -> u64 {
+    section.and_then(|section| section.get(name)?.as_u64()).unwrap_or(0)
 }
 
 impl<'a> LoggedError<'a> {

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use crate::ddl::{Action, is_version};
 use crate::filter::{Case, build_regex};
-use crate::outputs::{Output, UnknownOutput, text};
+use crate::outputs::{LastRun, Output, RESULT, UnknownOutput, text};
 
 /// One condition, such as `ensure=3.0.9-1`.
 #[derive(Clone, Debug)]
@@ -72,6 +72,8 @@ pub(crate) enum ConditionError {
     NotANumber(String),
     #[error("{0:?} is not a regular expression: {1}")]
     Regex(String, String),
+    #[error("{typed:?} is not a possible result; the results are {known}")]
+    UnknownResult { typed: String, known: String },
     #[error(transparent)]
     Output(#[from] UnknownOutput),
 }
@@ -89,8 +91,32 @@ impl Condition {
         let test = Test::parse(rest).ok_or_else(malformed)??;
         let output = Output::of(agent, action, name.trim())?;
         let dot = if is_version(agent, &output.name) { Dot::Refused } else { Dot::Decimal };
-        Ok(Self { typed: typed.to_owned(), output, test, dot })
+        let condition = Self { typed: typed.to_owned(), output, test, dot };
+        if condition.output.is_run_result() {
+            condition.check_result(&LastRun::RESULTS)?;
+        }
+        Ok(condition)
     }
+
+    /// Refuses to compare the output `result` with a word that is not one of `results`, because a typo
+    /// would look like the answer that no node has failed.
+    pub(crate) fn check_result(&self, results: &[&str]) -> Result<(), ConditionError> {
+        if let Test::Is(Pattern::Text(word)) | Test::IsNot(Pattern::Text(word)) = &self.test
+            && self.output.name == RESULT
+            && !results.contains(&word.as_str())
+        {
+            return Err(ConditionError::UnknownResult {
+                typed: word.clone(),
+                known: results.join(", "),
+            });
+        }
+        Ok(())
+    }
+}
+
+/// Returns true if one of the conditions tests this output, and it is known to be a version.
+pub(crate) fn tests_version(conditions: &[Condition], name: &str) -> bool {
+    conditions.iter().any(|it| it.output.name == name && matches!(it.dot, Dot::Refused))
 }
 
 /// Returns true if one of the conditions tests this output.

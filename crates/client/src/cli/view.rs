@@ -67,6 +67,15 @@ impl View {
         })
     }
 
+    /// Refuses a condition on the output `result` that names none of these words.
+    pub(super) fn check_results(&self, results: &[&str]) -> Result<(), CommandError> {
+        let checked = self.conditions.iter().try_for_each(|it| it.check_result(results));
+        checked.map_err(|error| CommandError::Option {
+            option: "--show-if",
+            problem: error.to_string(),
+        })
+    }
+
     /// Returns the view for the values of a fact. `--group-by` names parts of a structured fact.
     pub(super) fn of_fact(
         options: &Options,

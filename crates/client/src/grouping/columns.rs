@@ -9,7 +9,7 @@ use std::hash::Hash;
 
 use super::{Data, Node};
 use crate::ddl::Action;
-use crate::outputs::{LastRun, Output, RESULT, text};
+use crate::outputs::{DETAIL, LastRun, Output, RESULT, text};
 
 /// The outputs that are shown unless they are empty, by agent and action. An empty list means that the
 /// replies contain nothing to compare.
@@ -89,6 +89,15 @@ impl Columns {
         Self::Described { listed, counted }
     }
 
+    /// Returns the index of the column with the results of Puppet runs, if there is one.
+    pub(super) fn result_column(&self) -> Option<usize> {
+        match self {
+            Self::LastRun => Some(0),
+            Self::Chosen(outputs) => outputs.iter().position(Output::is_run_result),
+            Self::Described { .. } | Self::Identical { .. } => None,
+        }
+    }
+
     /// Returns the outputs to suggest for `--group-by`, if comparing whole replies has left this many rows.
     /// Only the user knows which outputs are times.
     pub(super) fn choices<'a>(&'a self, replies: &[&'a Data], rows: usize) -> Vec<&'a str> {
@@ -107,7 +116,9 @@ impl Columns {
     pub(super) fn divide<'a>(&'a self, nodes: &[Node<'_>], replies: &[&'a Data]) -> Division<'a> {
         let mut rows =
             Rows { of_reply: vec![0; replies.len()], count: usize::from(!replies.is_empty()) };
-        let values = |output: &'a Output| replies.iter().map(move |data| output.text(data));
+        let values = |output: &'a Output| {
+            nodes.iter().zip(replies).map(move |(node, data)| output.text(node.name, data))
+        };
         let has_value = |output: &&'a Output| values(output).any(|value| !value.is_empty());
         let mut kept: Vec<&Output> = Vec::new();
         match self {
@@ -139,10 +150,13 @@ impl Columns {
                 return by_keys(rows, replies);
             }
         }
-        let row = |data: &'a Data| kept.iter().map(|output| output.text(data)).collect();
+        let row = |(node, data): (Node<'_>, &'a Data)| {
+            kept.iter().map(|output| output.text(node.name, data)).collect()
+        };
+        let firsts = rows.firsts(nodes).into_iter().zip(rows.firsts(replies));
         Division {
             columns: kept.iter().map(|output| output.name.clone()).collect(),
-            values: rows.firsts(replies).into_iter().map(row).collect(),
+            values: firsts.map(row).collect(),
             row_of_reply: rows.of_reply,
         }
     }
@@ -150,16 +164,18 @@ impl Columns {
 
 /// Divides the replies of these nodes by the results of their Puppet runs.
 fn by_last_run<'a>(nodes: &[Node<'_>], replies: &[&Data]) -> Division<'a> {
-    let (mut numbers, mut values) = (HashMap::new(), Vec::<Vec<Cow<'_, str>>>::new());
+    // Most runs have one of a few results, which are faster to compare than to hash.
+    let mut numbers = BTreeMap::new();
+    let mut values = Vec::<Vec<Cow<'_, str>>>::new();
     let row_of = |(node, data): (&Node<'_>, &&Data)| {
         *numbers.entry(LastRun::of(node.name, data)).or_insert_with_key(|run| {
-            values.push(vec![run.result.into(), run.detail.clone().into()]);
+            values.push(vec![run.result().into(), run.detail().into()]);
             values.len() - 1
         })
     };
     let row_of_reply = nodes.iter().zip(replies).map(row_of).collect();
-    let mut columns = vec![RESULT.to_owned(), "detail".to_owned()];
-    if numbers.keys().all(|run| run.detail.is_empty()) {
+    let mut columns = vec![RESULT.to_owned(), DETAIL.to_owned()];
+    if numbers.keys().all(|run| run.detail().is_empty()) {
         columns.pop();
     }
     Division { columns, values, row_of_reply }
@@ -206,8 +222,8 @@ impl Rows {
         numbers.len() > std::mem::replace(&mut self.count, numbers.len())
     }
 
-    /// Returns the first reply of each row.
-    fn firsts<'a>(&self, replies: &[&'a Data]) -> Vec<&'a Data> {
+    /// Returns the first reply of each row, or its node.
+    fn firsts<T: Copy>(&self, replies: &[T]) -> Vec<T> {
         let mut firsts = Vec::with_capacity(self.count);
         for (row, data) in self.of_reply.iter().zip(replies) {
             if *row == firsts.len() {

@@ -8,19 +8,22 @@ use serde_json::{Map, Value};
 use crate::ddl::Action;
 use crate::puppet_run::{ExpectedRun, RunResult, RunSummary};
 
-/// The name of the output.
+/// The names of the outputs.
 pub(crate) const RESULT: &str = "result";
+pub(crate) const DETAIL: &str = "detail";
 
 /// The result of a run, for people.
-#[derive(PartialEq, Eq, Hash)]
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LastRun {
-    /// `failed`, `changed`, `pending` or `unchanged`.
-    pub(crate) result: &'static str,
-    /// The reason for a failure, or the number of resources. May be empty.
-    pub(crate) detail: String,
+    result: RunResult,
+    /// The number of resources that the run has changed, or would have.
+    resources: u64,
 }
 
 impl LastRun {
+    /// The values of the output [`RESULT`].
+    pub(crate) const RESULTS: [&str; 4] = ["unchanged", "changed", "pending", "failed"];
+
     /// Returns true if the replies to this action describe a run.
     pub(crate) fn is_in_replies(agent: &str, action: &Action) -> bool {
         agent == "puppet" && action.name == "last_run_summary"
@@ -30,7 +33,6 @@ impl LastRun {
     pub(crate) fn of(node: &str, data: &Map<String, Value>) -> Self {
         let summary = RunSummary(data);
         let counter = |name: &str| data.get(name).and_then(Value::as_u64);
-        let resources = |name| human::count(counter(name).unwrap_or(0), "resource");
         let result = if counter("lastrun") == Some(0) {
             RunResult::Failed("Puppet has never run".to_owned())
         } else if data.get("summary").is_some_and(Value::is_object) {
@@ -38,22 +40,41 @@ impl LastRun {
             let began = if has_log { summary.began_at() } else { None };
             let after = began.unwrap_or(0).saturating_sub(1);
             summary.judge(ExpectedRun { node, after, environment: None }).result
-        } else if counter("failed_resources") > Some(0) {
+        } else if let Some(failed @ 1..) = counter("failed_resources") {
             // Without Puppet's own summary, the rule would take every run for one without a catalog.
-            RunResult::Failed(format!("{} failed", resources("failed_resources")))
+            RunResult::Failed(format!("{} failed", human::count(failed, "resource")))
         } else if counter("changed_resources") > Some(0) {
             RunResult::Changed
         } else {
             RunResult::Unchanged
         };
-        let (result, detail) = match result {
-            RunResult::Failed(reason) => ("failed", reason),
-            RunResult::Changed => ("changed", resources("changed_resources")),
-            RunResult::Pending => {
-                ("pending", format!("{} (noop)", resources("out_of_sync_resources")))
-            }
-            RunResult::Unchanged => ("unchanged", String::new()),
+        let resources = match result {
+            RunResult::Changed => counter("changed_resources"),
+            RunResult::Pending => counter("out_of_sync_resources"),
+            RunResult::Failed(_) | RunResult::Unchanged => None,
         };
-        Self { result, detail }
+        Self { result, resources: resources.unwrap_or(0) }
+    }
+
+    /// Returns one of [`Self::RESULTS`].
+    pub(crate) fn result(&self) -> &'static str {
+        let [unchanged, changed, pending, failed] = Self::RESULTS;
+        match self.result {
+            RunResult::Unchanged => unchanged,
+            RunResult::Changed => changed,
+            RunResult::Pending => pending,
+            RunResult::Failed(_) => failed,
+        }
+    }
+
+    /// Returns the reason for a failure, or the number of resources. May be empty.
+    pub(crate) fn detail(&self) -> String {
+        let resources = || human::count(self.resources, "resource");
+        match &self.result {
+            RunResult::Unchanged => String::new(),
+            RunResult::Changed => resources(),
+            RunResult::Pending => format!("{} (noop)", resources()),
+            RunResult::Failed(reason) => reason.clone(),
+        }
     }
 }

@@ -53,3 +53,12 @@ fn splay_is_read_from_the_quoted_command() {
     assert_eq!(splay("Signalled the running Puppet Daemon"), Some(0));
     assert_eq!(splay("Started a Puppet run in the background"), None);
 }
+
+#[test]
+fn simulated_run_needs_no_time_for_its_catalog() {
+    let interrupted = RunResult::Failed("the run was interrupted".to_owned());
+    for (simulated, expected) in [(true, RunResult::Unchanged), (false, interrupted)] {
+        let data = json!({"simulated": simulated, "summary": {"resources": {"total": 42}}});
+        assert_eq!(RunSummary(data.as_object().unwrap()).judge(EXPECTED).result, expected);
+    }
+}

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use super::result::{MESSAGE, NOTE, RESULT};
+use super::result::{MESSAGE, NOTE, RESULT, ResultKind};
 use crate::ddl::{Action, Display, Output};
 
 /// The splay of Choria's agent, unless the node's configuration sets another.
@@ -56,6 +56,17 @@ impl FollowedWork {
             ("shell", "run") => Some(Self::ShellCommand),
             _ => None,
         }
+    }
+
+    /// Returns the values that the output [`RESULT`] can have.
+    pub(crate) fn results(self) -> Vec<&'static str> {
+        let done: &[_] = match self {
+            Self::PuppetRun => &[ResultKind::Changed, ResultKind::Unchanged, ResultKind::Pending],
+            Self::ShellCommand => &[ResultKind::Succeeded],
+        };
+        let others =
+            [ResultKind::Failed, ResultKind::NotRun, ResultKind::Unknown, ResultKind::Running];
+        done.iter().copied().chain(others).map(ResultKind::word).collect()
     }
 
     /// Returns the description of an action with the outputs of its results, instead of those of its replies.

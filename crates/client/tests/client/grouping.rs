@@ -197,7 +197,7 @@ async fn value_that_is_not_a_number_is_reported() {
     let (mut client, _) = among(&FLEET[2..4]).await;
     let ended = run(&mut client, "req package status package=a --show-if ensure<5 --senders").await;
     assert_eq!((ended.code(), ended.out.as_str()), (2, "web3\n"));
-    assert!(ended.err.ends_with("it is not a number there: db1.far.ap\n"), "{ended:?}");
+    assert!(ended.err.contains("not a number: db1.far.ap;"), "{ended:?}");
 }
 
 /// A node whose package and whose command's output are `8.10`.
@@ -214,7 +214,10 @@ async fn version_with_one_dot_is_not_a_number() {
     let line = "req package status package=a --show-if Ensure<8.6 --senders";
     let ended = run(&mut client, line).await;
     assert_eq!((ended.code(), ended.out.as_str()), (2, ""));
-    assert!(ended.err.ends_with("it is not a number there: n1\n"), "{ended:?}");
+    let advice = "it is a version, not a number: n1; select versions with ensure=/regex/\n";
+    assert!(ended.err.ends_with(advice), "{ended:?}");
+    let text = run(&mut client, "req shell run command=a --show-if stderr<8 --senders").await;
+    assert!(text.err.ends_with("it is not a number there: n1\n"), "{text:?}");
 }
 
 #[tokio::test(start_paused = true)]

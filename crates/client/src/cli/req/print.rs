@@ -133,10 +133,16 @@ impl ReqArgs {
         });
         for (output, nodes) in not_numbers {
             let count = human::count(nodes.len() as u64, "node");
-            console.warn(&format!(
-                "--show-if cannot compare {output} on {count}, because it is not a number there: {}",
-                some_nodes(nodes, NAMED)
-            ));
+            let nodes = some_nodes(nodes, NAMED);
+            let reason = if show_if::tests_version(&view.conditions, output) {
+                format!(
+                    "it is a version, not a number: {nodes}; select versions with {output}=/regex/"
+                )
+            } else {
+                format!("it is not a number there: {nodes}")
+            };
+            console
+                .warn(&format!("--show-if cannot compare {output} on {count}, because {reason}"));
             // Otherwise a script would take an empty selection for the answer that no node matches.
             *verdict = Verdict::Partial;
         }

@@ -121,6 +121,9 @@ impl ReqArgs {
             self.discovery.check_service(&wanted)?;
         }
         let view = View::of_action(options, self.format, &self.agent, &action)?;
+        if let Some(wait) = wait {
+            view.check_results(&wait.work.results())?;
+        }
         if !view.conditions.is_empty() && self.display == Some(DisplayArg::Failed) {
             let problem =
                 "selects only successful replies, so --display failed would show none".to_owned();

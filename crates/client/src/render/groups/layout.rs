@@ -205,7 +205,7 @@ fn columns(groups: &Groups<'_>, room: usize) -> Vec<Column> {
     let column = |(index, (name, widths)): (usize, (String, BTreeSet<usize>))| Column {
         name,
         width: widths.last().copied(),
-        is_own: groups.has_results && index == 0,
+        is_own: groups.result_column == Some(index),
     };
     names.into_iter().zip(widths).enumerate().map(column).collect()
 }

@@ -342,3 +342,13 @@ async fn offline_node_of_a_list_takes_no_slot() {
     assert_eq!((ended.code(), runs(NODES)), (2, [1, 0, 0, 0]), "{ended:?}");
     assert!(start_of("a") - begun < 60 * SECOND);
 }
+
+#[tokio::test(start_paused = true)]
+async fn impossible_result_is_refused_before_any_run() {
+    let (site, _us) = Site::with_puppet().await;
+    for word in ["failure", "succeeded"] {
+        let ended = site.roll_out(&format!("--show-if result={word}")).await;
+        super::assert_refused(&ended, 64, "the results are changed, unchanged, pending, failed");
+    }
+    assert_eq!(runs(NODES), [0; 4]);
+}

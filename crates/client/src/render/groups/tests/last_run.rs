@@ -66,3 +66,24 @@ fn condition_on_the_result_selects_all_failed_runs() {
     let names: Vec<_> = selected.iter().map(|(name, ..)| name).collect();
     assert_eq!(names, ["hurt", "broken", "new", "cached1", "cached2"]);
 }
+
+#[test]
+fn result_and_detail_can_be_chosen_as_columns() {
+    let ddl = crate::ddl::find("puppet", &[]).unwrap();
+    let action = ddl.action("last_run_summary").unwrap();
+    let outputs = ["result", "DETAIL"].map(|name| Output::of("puppet", action, name).unwrap());
+    let (chosen, entries) = (Columns::Chosen(outputs.into()), entries());
+    let text = groups_text(&census(&entries).group(&chosen), PIPE);
+    assert_eq!(text, table("puppet last_run_summary", &entries, PIPE));
+}
+
+#[test]
+fn impossible_result_is_refused() {
+    let ddl = crate::ddl::find("puppet", &[]).unwrap();
+    let parse = |typed| Condition::parse(typed, "puppet", ddl.action("last_run_summary").unwrap());
+    for typed in ["result=failure", "RESULT!=ok", "result==Failed"] {
+        let error = parse(typed).unwrap_err().to_string();
+        assert!(error.ends_with("the results are unchanged, changed, pending, failed"), "{error}");
+    }
+    assert!(parse("result=/^fail/").is_ok() && parse("detail=failure").is_ok());
+}
