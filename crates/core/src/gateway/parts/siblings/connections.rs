@@ -96,6 +96,8 @@ pub(super) struct WatchedConnection {
     /// When the broker dropped its connection, if the gateway was in the state [`ConnectionState::Lost`]
     /// until then.
     dropped_at: Option<Duration>,
+    /// The time until which a server that was split off may bring back a connection that was lost.
+    may_return_until: Option<Duration>,
     /// True if the broker has found no subscriber for the ping that it is handling.
     is_ping_refused: bool,
     next_ping: Duration,
@@ -357,9 +359,11 @@ impl Siblings {
             {
                 review.members.push((gateway.clone(), watched.incarnation));
             }
+            // The watch of our own connection must end, because the readers do not open before then.
+            let may_be_hidden = *gateway != config.gateway && watched.may_be_hidden(now);
             if watched.state == ConnectionState::Alive {
                 deadlines.push(watched.beacon_deadline(config));
-            } else if watched.needs_pings(signs, now) {
+            } else if watched.needs_pings(signs, now) || may_be_hidden {
                 if watched.next_ping <= now {
                     watched.next_ping = now + PING_INTERVAL;
                     if self.pings.can_ping {
@@ -396,6 +400,7 @@ impl WatchedConnection {
             silent_since: None,
             is_closed_by_host: false,
             dropped_at: None,
+            may_return_until: None,
             is_ping_refused: false,
             next_ping: now,
             was_absent: false,
@@ -424,6 +429,16 @@ impl WatchedConnection {
                 false
             }
         }
+    }
+
+    /// Returns true if a split of the cluster may only be hiding a connection that was lost.
+    ///
+    /// A ping finds no subscriber whether the broker has dropped that connection or its server is
+    /// split off. The sibling's link and advert do not settle this, because they may belong to a
+    /// later process that has shut down cleanly.
+    fn may_be_hidden(&self, now: Duration) -> bool {
+        matches!(self.state, ConnectionState::Absent { .. })
+            && self.may_return_until.is_some_and(|until| now < until)
     }
 
     fn may_be_connected(&self) -> bool {
@@ -552,6 +567,9 @@ impl WatchedConnection {
             ConnectionState::Dropped { was_lost } => {
                 self.state = ConnectionState::Absent { since: claims_broker.then_some(now) };
                 self.dropped_at = was_lost.then_some(now);
+                if was_lost {
+                    self.may_return_until = Some(now + HELD_MAX);
+                }
                 // A sibling that still runs reports the end of its connection itself.
                 let has_died = self.joined.is_some() && !is_linked && !signs.leaves;
                 return (was_lost || has_died) && self.takes_messages(signs);
