@@ -96,7 +96,7 @@ pub(super) struct WatchedConnection {
     /// When the broker dropped its connection, if the gateway was in the state [`ConnectionState::Lost`]
     /// until then.
     dropped_at: Option<Duration>,
-    /// The time until which a server that was split off may bring back a connection that was lost.
+    /// The time until which a server that was split off may bring back its dead connection.
     may_return_until: Option<Duration>,
     /// True if the broker has found no subscriber for the ping that it is handling.
     is_ping_refused: bool,
@@ -257,6 +257,8 @@ impl Siblings {
             watched.begin_pings();
             // The process needs a moment to exit, and its answer would postpone the next ping by seconds.
             watched.next_ping = now + PING_INTERVAL;
+            // A split may hide the connection before the pings have shown that it is dead.
+            watched.may_return_until = Some(now + HELD_MAX);
         });
     }
 
@@ -431,7 +433,7 @@ impl WatchedConnection {
         }
     }
 
-    /// Returns true if a split of the cluster may only be hiding a connection that was lost.
+    /// Returns true if a split of the cluster may only be hiding its dead connection.
     ///
     /// A ping finds no subscriber whether the broker has dropped that connection or its server is
     /// split off. The sibling's link and advert do not settle this, because they may belong to a
