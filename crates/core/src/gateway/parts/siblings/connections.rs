@@ -250,7 +250,8 @@ impl Siblings {
     /// subscriber.
     pub(super) fn on_process_ending(&mut self, gateway: &GatewayId, now: Duration) {
         let is_member = self.records.connection(gateway).is_some_and(WatchedConnection::is_member);
-        if !(self.pings.can_ping && is_member) && !self.swallows_pings(gateway) {
+        let may_leave_one = (self.pings.can_ping && is_member) || self.swallows_pings(gateway);
+        if !may_leave_one {
             return self.end_watch(gateway);
         }
         self.change_watch(gateway, |watched| {
