@@ -40,7 +40,13 @@ pub(crate) fn consequences(plan: &Plan<'_>, config: &Config, edits: &[KeyChange]
     if plan.orders_transit || begins_to_matter || may_carry && is_new(&["transit"]) {
         paragraphs.push(transit(config));
     }
-    if plan.orders_may_lose || is_new(&["nodes.may_lose"]) {
+    // Unless the operator has chosen to do without monitors, a step remains to be taken.
+    let needs_monitors = plan.peering.as_ref().is_some_and(|peering| {
+        let is_chosen = peering.options.monitors.is_some() && !is_new(&["broker.monitors"]);
+        config.broker.monitors.is_empty() && !is_chosen
+    });
+    // The paragraph about the missing monitors covers lost nodes too.
+    if (plan.orders_may_lose || is_new(&["nodes.may_lose"])) && !needs_monitors {
         paragraphs.extend(lost_nodes(config));
     }
     if is_new(&["vouch"]) {
@@ -50,9 +56,7 @@ pub(crate) fn consequences(plan: &Plan<'_>, config: &Config, edits: &[KeyChange]
         if is_new(&["federation"]) && peering.site.choria.has_federation_broker() {
             paragraphs.push(FEDERATION_BROKER.to_owned());
         }
-        // Unless the operator has chosen to do without monitors, a step remains to be taken.
-        let is_chosen = peering.options.monitors.is_some() && !is_new(&["broker.monitors"]);
-        if config.broker.monitors.is_empty() && !is_chosen {
+        if needs_monitors {
             paragraphs.push(no_monitors(peering));
         }
         if plan.run != Run::Later {
@@ -115,7 +119,7 @@ fn followed_certificate(plan: &Plan<'_>) -> Option<String> {
 fn no_monitors(peering: &Peering) -> String {
     format!(
         "The gateway cannot list this region's nodes, because it has no monitoring endpoint to read. So \
-         clients cannot name the nodes that they miss here, requests \
+         clients cannot notice or name the nodes that they miss here, requests \
          for nodes of other regions come here too, and requests to service agents stay in their region. \
          To fix that, {}",
         cure_for_no_monitors(peering)
