@@ -345,7 +345,7 @@ async fn node_that_is_frozen_after_its_thaw_reopens_the_thaw() {
     machines::with("b", |machine| machine.answers_left = None);
     let line = format!("req puppet enable --nodes {}", site.write("list", "b\n"));
     assert_eq!(site.run(&line, &[&site.path_of("thaw")]).await.code(), 0);
-    assert_ends(&site.jobs("retry freeze --silent").await, 0, "the command of job thaw too");
+    assert_ends(&site.jobs("retry freeze --silent").await, 0, "rerun thaw afterwards");
     assert_eq!(site.run(FREEZE, &[]).await.code(), 0);
 
     for _ in 0..2 {
