@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use super::{Fleet, PATIENCE, times_run};
 
-const LINE: &str = "req puppet status -I /[.]eu[.]/ --batch 1";
+const LINE: &str = "req shell run command=true -I /[.]eu[.]/ --batch 1";
 
 /// Returns the stored file of an unfinished job, once it has the answer of a node.
 fn begun_job(fleet: &Fleet) -> Option<String> {
@@ -49,7 +49,7 @@ async fn job_is_finished_after_any_signal() {
         );
         fleet.expect(&format!("{LINE} --batch-sleep 0 --except {file}"), 0).await;
         for node in fleet.fabric.nodes_of("eu") {
-            assert_eq!(times_run(fleet.fabric.folder(), &node, "status"), round, "{node}");
+            assert_eq!(times_run(fleet.fabric.folder(), &node, "run"), round, "{node}");
         }
     }
 }
