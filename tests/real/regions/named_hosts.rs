@@ -129,7 +129,7 @@ async fn assert_check_passes_without_certificate(operator: &Operator) {
     let folder = operator.fabric.folder();
     let client = format!("plugin.choria.ssldir = {}/none\n", folder.display());
     fs::write(folder.join(".choriarc"), client).unwrap();
-    let notes = ["this user has no certificate", "a single broker with its single gateway"];
+    let notes = ["this user has no Choria certificate", "a single broker with its single gateway"];
     let printed = operator.succeed("eu-1", "HOME=$PWD antiphon check --wait 60s -o json").await;
     assert!(notes.iter().all(|note| printed.contains(note)), "{printed}");
     let named = operator.shell("eu-1", "antiphon check --client .choriarc").await;
