@@ -307,7 +307,8 @@ async fn choria_node_runs_only_requests_whose_signed_targets_name_it() {
         let others = (1..=others).map(|number| format!("\nn{number}.eu.example.net"));
         fs::write(&file, format!("{target}{}", others.collect::<String>())).unwrap();
         run(&["req", "rpcutil", "ping", "--nodes", file.to_str().unwrap(), "--lab", &lab]).await;
-        requests.push(thief.barrier().await.pop().expect("a request").payload);
+        // The request comes first. Later messages are pings to the nodes that stay silent.
+        requests.push(thief.barrier().await.into_iter().next().expect("a request").payload);
     }
 
     let mut answers = Peer::connect(&fabric.lab, "eu").await;
