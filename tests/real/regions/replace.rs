@@ -87,7 +87,7 @@ async fn rebuild_a_machine(operator: &mut Operator) {
     operator.until_linked(&STAYING).await;
 
     until_printed(operator, "eu-2", "antiphon status", "cannot verify entries of us").await;
-    let cause = "the signers of eu-";
+    let cause = "trusts different signers than its sibling eu-";
     slips(operator, "eu-1", "antiphon check -o json", (2, cause)).await;
     slips(operator, "eu-2", "antiphon region export", (64, "add --signer")).await;
     // With measured costs, all requests may take the way over eu-1.
