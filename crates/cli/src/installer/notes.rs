@@ -1,5 +1,5 @@
-//! What the steps of a run have to tell the operator. It is collected, because the result comes first
-//! on the screen, and the warnings last.
+//! Collects the messages of the installer's steps, so that the result can be printed first and the
+//! warnings last.
 
 use std::fmt::Display;
 

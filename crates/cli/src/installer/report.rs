@@ -199,7 +199,7 @@ fn advice_and_warnings(
     [advice, notes.warnings]
 }
 
-/// Returns a line for each problem of the gateway. A region that is not installed yet is none.
+/// Returns a line for each problem of the gateway, except for regions that are not installed yet.
 pub(super) fn problems(Running { report, links, .. }: &Running) -> Vec<String> {
     let describe = |fault: &Fault<'_>| {
         let finding = Finding::at(fault, &report.daemon.settings);

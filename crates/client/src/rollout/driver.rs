@@ -28,7 +28,7 @@ const STEP: Duration = Duration::from_millis(100);
 /// The time for which an interrupted command still waits for nodes to accept their request. Without that
 /// reply, no later command can fetch the node's result.
 const ACCEPTANCE_WAIT: Duration = Duration::from_secs(5);
-/// The reason for not starting a node whose replies could not be told from those of another.
+/// The reason for not starting a node whose name exists in several regions.
 const NAMESAKE: &str = "several regions have a node with this name; choose one with --federations";
 
 /// The addresses of a rollout's requests.

@@ -165,7 +165,7 @@ impl Watch {
     ) -> PollOutcome {
         let message = format!("puppet {} {what_happened}", self.next.action());
         // A log that exceeds the broker's limit on messages is lost each time, while `status` keeps working.
-        // So the two are tried in turn, which tells that case from a node that is cut off.
+        // Trying the two in turn distinguishes that case from a node that is cut off.
         if std::mem::replace(&mut self.next, Poll::Status) != Poll::Status {
             self.failed_summaries += 1;
         }

@@ -26,8 +26,8 @@ enum Role {
     Site { hub: RegionId, has_agreed: bool },
 }
 
-/// What a region itself shows, when another hub names it as its spoke. If its gateways differ, the
-/// variant that is declared last counts.
+/// The observed behaviour of a region that another hub names as its spoke. If its gateways behave
+/// differently, the variant that is declared last takes precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum SpokeConduct {
     /// The region has no link with this gateway, and does not report that it is a spoke.

@@ -95,7 +95,7 @@ impl AnswerBuilder<'_> {
                 answer.regions.insert(view.region.to_string(), self.report(view));
             }
             // A gateway that knows no other region must not look like a complete fabric. If it has
-            // lost its stored state, it believes that none of the listed regions has ever joined.
+            // lost its stored state, it has no record that any of the listed regions has joined.
             // That is plausible only if they are all sites, so any other listed region means that
             // it is cut off.
             let expects_others = if never_joined.is_empty() {
