@@ -53,7 +53,7 @@ pub(crate) use self::active::{ActiveOrders, OrderOrigin};
 use self::{
     following::FollowRules,
     forwarding::Forwarding,
-    matter::{SharingState, StoredOrder, TargetOrders, kept_until},
+    matter::{OrdersOfTarget, SharingState, StoredOrder, must_be_kept_until},
 };
 use crate::{
     SUPPLIERS_MAX,
@@ -86,12 +86,12 @@ const DAY_SECONDS: u64 = 24 * 3600;
 pub(crate) struct OrderStore {
     ours: RegionId,
     sites: Sites,
-    by_target: BTreeMap<Stop, TargetOrders>,
+    by_target: BTreeMap<Stop, OrdersOfTarget>,
     forwarding: Forwarding,
     /// The time of the last [`Self::review`], since 1970-01-01 UTC. The fields below are the
     /// results of that call.
     unix: Duration,
-    force: ActiveOrders,
+    active: ActiveOrders,
     /// The checksum of the orders that peers get, for each target and region.
     checksums: BTreeMap<OrderKey, u64>,
 }
@@ -118,7 +118,7 @@ impl OrderStore {
             by_target: BTreeMap::new(),
             forwarding: Forwarding::new(unix),
             unix,
-            force: ActiveOrders::default(),
+            active: ActiveOrders::default(),
             checksums: BTreeMap::new(),
         }
     }
@@ -138,26 +138,32 @@ impl OrderStore {
 
     /// Adds an order from a peer. Returns whether the order is new, and an error if this gateway
     /// follows the order but cannot apply it.
-    pub(crate) fn take(
+    pub(crate) fn add_order_from_peer(
         &mut self,
         mut entry: OrderEntry,
         policy: &Policy,
         unix: Duration,
     ) -> (bool, Result<(), OrderRefusal>) {
-        without_renewals(&mut entry.order);
-        entry.compared = Some(day_of(unix));
+        strip_legacy_renewal_count(&mut entry.order);
+        entry.compared = Some(start_of_day(unix));
         entry.notes = OrderNotes::default();
         entry.renewed = entry.credible_renewal(unix);
         let is_followed = self.follow_rules(policy).follows(&entry);
-        let (is_new, result) =
-            self.admit(&StoredOrder::new(entry, SharingState::Shared, is_followed), unix);
+        let (is_new, result) = self.store_unless_refused_or_known(
+            &StoredOrder::new(entry, SharingState::Shared, is_followed),
+            unix,
+        );
         // An order that is not followed would have no effect here, so refusing it is not a fault.
         (is_new, if is_followed { result } else { Ok(()) })
     }
 
     /// Stores an order unless it is refused or adds nothing. Returns the same values as
     /// [`Self::take`].
-    fn admit(&mut self, new: &StoredOrder, unix: Duration) -> (bool, Result<(), OrderRefusal>) {
+    fn store_unless_refused_or_known(
+        &mut self,
+        new: &StoredOrder,
+        unix: Duration,
+    ) -> (bool, Result<(), OrderRefusal>) {
         let entry = &new.entry;
         if entry.order.ends.is_none() && entry.order.made > unix.saturating_add(AHEAD_MAX) {
             // An order of release 0.2.0 ends all orders with an earlier date. One that is dated far
@@ -173,8 +179,8 @@ impl OrderStore {
         // An expired halt is reported but still stored, because it applies if our clock turns out
         // to be wrong.
         let is_expired = entry.order.is_stop
-            && entry.order.until.max(kept_until(entry)) <= unix
-            && !orders.is_some_and(|orders| orders.is_withdrawn(entry));
+            && entry.order.until.max(must_be_kept_until(entry)) <= unix
+            && !orders.is_some_and(|orders| orders.is_withdrawn_by_own_region(entry));
         let result = if is_expired { Err(OrderRefusal::Expired) } else { Ok(()) };
         if orders.is_some_and(|orders| orders.already_covers(new)) {
             return (false, result);
@@ -193,9 +199,9 @@ impl OrderStore {
 
     /// Adds an order from this gateway's own driver, for example from its file. The date is not
     /// checked, because the clock of a machine that has just booted may be far behind.
-    pub(crate) fn restore(&mut self, mut entry: OrderEntry, policy: &Policy) {
-        without_renewals(&mut entry.order);
-        entry.compared.get_or_insert(day_of(self.unix));
+    pub(crate) fn restore_persisted_order(&mut self, mut entry: OrderEntry, policy: &Policy) {
+        strip_legacy_renewal_count(&mut entry.order);
+        entry.compared.get_or_insert(start_of_day(self.unix));
         if !matches!(entry.order.stop, Stop::Forwarding { .. }) {
             let is_followed = self.follow_rules(policy).follows(&entry);
             self.add(&StoredOrder::new(entry, SharingState::Shared, is_followed));
@@ -204,7 +210,7 @@ impl OrderStore {
 
     /// Returns our region's orders that peers get. Leaves out those with a supplier, because that
     /// region may have invented them.
-    pub(crate) fn own(&self) -> impl Iterator<Item = &OrderEntry> {
+    pub(crate) fn own_shared_orders(&self) -> impl Iterator<Item = &OrderEntry> {
         let shared = self
             .all_stored()
             .filter(|stored| stored.state == SharingState::Shared)
@@ -213,15 +219,15 @@ impl OrderStore {
     }
 
     /// Replaces the signature of one of the orders that [`Self::own`] returns.
-    pub(crate) fn renew(&mut self, signed: &OrderEntry) {
+    pub(crate) fn store_renewed_signature(&mut self, signed: &OrderEntry) {
         if let Some(orders) = self.by_target.get_mut(&signed.order.stop) {
-            orders.renew(signed, self.unix);
+            orders.store_renewed_signature(signed, self.unix);
         }
     }
 
     /// Returns the checksum that the orders with this key had before their signatures were renewed.
     /// A peer that offers this checksum has nothing new.
-    pub(crate) fn former_checksum(&self, key: &OrderKey) -> Option<u64> {
+    pub(crate) fn checksum_before_renewal(&self, key: &OrderKey) -> Option<u64> {
         let stored = self.by_target.get(&key.stop)?.iter();
         let shared = stored.filter(|stored| {
             stored.state == SharingState::Shared && stored.entry.region == key.region
@@ -231,7 +237,7 @@ impl OrderStore {
 
     /// Creates the order for an operator's command, and applies it. Returns it if the driver has to
     /// sign it.
-    pub(crate) fn give(
+    pub(crate) fn create_order_from_command(
         &mut self,
         given: OrderGiven,
         policy: &Policy,
@@ -244,20 +250,20 @@ impl OrderStore {
             self.forwarding.give(given, unix);
             return None;
         }
-        let none = TargetOrders::default();
+        let none = OrdersOfTarget::default();
         let orders = self.by_target.get(&given.stop).unwrap_or(&none);
         let stays = |StoredOrder { entry, is_active, .. }: &StoredOrder| {
             *is_active
                 && entry.region == self.ours
                 && entry.suppliers.is_empty()
-                && draft::keeps_longer_halt(&given, &entry.order, unix)
+                && draft::must_keep_longer_halt(&given, &entry.order, unix)
         };
         // The operator asked not to shorten a halt, and one of ours already lasts at least as long.
         if orders.iter().any(stays) {
             return None;
         }
-        let order = orders.draft(given, self.follow_rules(policy), unix);
-        let compared = Some(day_of(unix));
+        let order = orders.draft_order(given, self.follow_rules(policy), unix);
+        let compared = Some(start_of_day(unix));
         let entry = OrderEntry { compared, ..OrderEntry::unsigned(self.ours.clone(), order) };
         let stored = StoredOrder::new(entry, SharingState::Unsigned, true);
         // Our operator's order is stored even if the quota is full. `is_full` already limits the
@@ -268,7 +274,7 @@ impl OrderStore {
     }
 
     /// Removes all orders that these regions have given or supplied. Returns true if there were any.
-    pub(crate) fn forget(&mut self, regions: &BTreeSet<RegionId>) -> bool {
+    pub(crate) fn forget_orders_from(&mut self, regions: &BTreeSet<RegionId>) -> bool {
         let before = self.len();
         self.retain(|stored| !stored.entry.sources().any(|region| regions.contains(region)));
         self.len() < before
@@ -282,19 +288,23 @@ impl OrderStore {
 
     /// Records that this gateway was in step with another region at the last [`Self::review`], and
     /// so has missed no lift until then.
-    pub(crate) fn note_compared(&mut self) {
-        let day = day_of(self.unix);
-        self.by_target.values_mut().for_each(|orders| orders.note_compared(day));
+    pub(crate) fn note_no_lift_missed(&mut self) {
+        let day = start_of_day(self.unix);
+        self.by_target.values_mut().for_each(|orders| orders.note_no_lift_missed(day));
     }
 
     /// Recomputes which orders are in force. Returns the keys whose orders have changed, and must
     /// be offered to peers.
-    pub(crate) fn review(&mut self, policy: &Policy, unix: Duration) -> Vec<OrderKey> {
+    pub(crate) fn recompute_active_orders(
+        &mut self,
+        policy: &Policy,
+        unix: Duration,
+    ) -> Vec<OrderKey> {
         self.unix = unix;
         self.forwarding.on_clock(unix);
-        let following = FollowRules { ours: &self.ours, policy, sites: &self.sites };
-        self.by_target.values_mut().for_each(|orders| orders.review(following, unix));
-        self.force = self.following(policy);
+        let rules = FollowRules { ours: &self.ours, policy, sites: &self.sites };
+        self.by_target.values_mut().for_each(|orders| orders.recompute_states(rules, unix));
+        self.active = self.active_orders_under(policy);
         let mut checksums = BTreeMap::new();
         for stored in self.all_stored().filter(|stored| stored.state == SharingState::Shared) {
             let sum: &mut u64 = checksums.entry(stored.entry.key()).or_default();
@@ -306,15 +316,15 @@ impl OrderStore {
     }
 
     /// Returns the orders that were in force at the last [`Self::review`].
-    pub(crate) const fn in_force(&self) -> &ActiveOrders {
-        &self.force
+    pub(crate) const fn active_orders(&self) -> &ActiveOrders {
+        &self.active
     }
 
     /// Returns the known orders that would be in force under this policy.
-    pub(crate) fn following(&self, policy: &Policy) -> ActiveOrders {
-        let following = self.follow_rules(policy);
+    pub(crate) fn active_orders_under(&self, policy: &Policy) -> ActiveOrders {
+        let rules = self.follow_rules(policy);
         let active_entries =
-            self.by_target.values().flat_map(|orders| self.active_entries(orders, following));
+            self.by_target.values().flat_map(|orders| self.active_orders_of_target(orders, rules));
         let mut active_entries: Vec<_> = active_entries.collect();
         // If several orders have one target, a rejection names the one that was added last. Ours go
         // last, because our operators can always lift those.
@@ -326,52 +336,52 @@ impl OrderStore {
     }
 
     /// Returns the regions whose halts of this target are in force here.
-    pub(crate) fn halting(&self, stop: &Stop) -> impl Iterator<Item = &RegionId> {
-        let orders = self.by_target.get(stop).filter(|_| stop.is_halt());
-        let stored = orders.into_iter().flat_map(TargetOrders::iter);
+    pub(crate) fn regions_halting(&self, target: &Stop) -> impl Iterator<Item = &RegionId> {
+        let orders = self.by_target.get(target).filter(|_| target.is_halt());
+        let stored = orders.into_iter().flat_map(OrdersOfTarget::iter);
         stored.filter(|stored| stored.is_active).map(|stored| &stored.entry.region)
     }
 
     /// Returns true if our region has an order with this target that may be in force at any
     /// gateway.
-    pub(crate) fn has_own(&self, stop: &Stop) -> bool {
-        self.by_target.get(stop).is_some_and(|orders| {
-            orders
-                .entries()
-                .any(|entry| entry.region == self.ours && orders.may_apply(entry, self.unix))
+    pub(crate) fn has_own_order_for(&self, target: &Stop) -> bool {
+        self.by_target.get(target).is_some_and(|orders| {
+            orders.entries().any(|entry| {
+                entry.region == self.ours && orders.is_unexpired_and_not_withdrawn(entry, self.unix)
+            })
         })
     }
 
     /// Returns true if our region already has [`ORDERS_MAX`] orders in force with other targets.
-    pub(crate) fn is_full(&self, stop: &Stop) -> bool {
+    pub(crate) fn is_at_own_order_limit(&self, target: &Stop) -> bool {
         let ours =
             self.all_stored().filter(|stored| stored.is_active && stored.entry.region == self.ours);
         let orders = ours.map(|stored| &stored.entry.order).chain(self.forwarding.iter());
         let others: BTreeSet<_> =
-            orders.map(|order| &order.stop).filter(|it| *it != stop).collect();
+            orders.map(|order| &order.stop).filter(|other| *other != target).collect();
         others.len() >= ORDERS_MAX
     }
 
     /// Returns the next time at which an order expires or may be forgotten, by the wall clock.
     /// Returns `None` if there are no orders.
-    pub(crate) fn next_change(&self) -> Option<Duration> {
+    pub(crate) fn next_expiry(&self) -> Option<Duration> {
         let times = self
             .all_stored()
-            .flat_map(|stored| [stored.entry.order.until, kept_until(&stored.entry)]);
+            .flat_map(|stored| [stored.entry.order.until, must_be_kept_until(&stored.entry)]);
         times.map(|time| if time > self.unix { time } else { Duration::MAX }).min()
     }
 
     /// Returns the keys of the orders that peers get.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &OrderKey> {
+    pub(crate) fn shared_keys(&self) -> impl Iterator<Item = &OrderKey> {
         self.checksums.keys()
     }
 
     /// Returns the orders with this key that peers get, each with its checksum.
-    pub(crate) fn shared(
+    pub(crate) fn shared_orders_with_checksums(
         &self,
         key: &OrderKey,
     ) -> impl Iterator<Item = (&OrderEntry, u64)> + use<'_> {
-        let stored = self.by_target.get(&key.stop).into_iter().flat_map(TargetOrders::iter);
+        let stored = self.by_target.get(&key.stop).into_iter().flat_map(OrdersOfTarget::iter);
         let is_shared = |stored: &&StoredOrder| {
             stored.state == SharingState::Shared && stored.entry.region == key.region
         };
@@ -381,12 +391,12 @@ impl OrderStore {
     }
 
     /// Returns the orders to keep for the next start.
-    pub(crate) fn stored(&self) -> Vec<OrderEntry> {
+    pub(crate) fn orders_to_persist(&self) -> Vec<OrderEntry> {
         self.all_stored().map(|stored| stored.entry.clone()).collect()
     }
 
     fn all_stored(&self) -> impl Iterator<Item = &StoredOrder> {
-        self.by_target.values().flat_map(TargetOrders::iter)
+        self.by_target.values().flat_map(OrdersOfTarget::iter)
     }
 
     fn follow_rules<'a>(&'a self, policy: &'a Policy) -> FollowRules<'a> {
@@ -394,16 +404,16 @@ impl OrderStore {
     }
 
     /// Returns those orders with one target that are in force, the newest last.
-    fn active_entries<'a>(
+    fn active_orders_of_target<'a>(
         &self,
-        orders: &'a TargetOrders,
-        following: FollowRules<'_>,
+        orders: &'a OrdersOfTarget,
+        rules: FollowRules<'_>,
     ) -> Vec<&'a OrderEntry> {
-        orders.entries().filter(|entry| orders.is_active(entry, following, self.unix)).collect()
+        orders.entries().filter(|entry| orders.is_active(entry, rules, self.unix)).collect()
     }
 
     fn add(&mut self, new: &StoredOrder) {
-        self.by_target.entry(new.entry.order.stop.clone()).or_default().add(new);
+        self.by_target.entry(new.entry.order.stop.clone()).or_default().add_and_drop_redundant(new);
     }
 
     fn retain(&mut self, keep: impl Fn(&StoredOrder) -> bool) {
@@ -414,23 +424,25 @@ impl OrderStore {
     /// Evicts orders from the quota of a new order until the new one fits. Returns false if the new
     /// order is less important than all that could be evicted, and should be ignored.
     fn evict_until_fits(&mut self, new: &StoredOrder) -> Result<bool, OrderRefusal> {
-        let (quota, stop) = (new.quota(), &new.entry.order.stop);
-        let is_in_quota = |stored: &StoredOrder| stored.quota() == quota;
+        let (quota, stop) = (new.storage_quota_key(), &new.entry.order.stop);
+        let is_in_quota = |stored: &StoredOrder| stored.storage_quota_key() == quota;
         let need = self
             .by_target
             .get(stop)
-            .unwrap_or(&TargetOrders::default())
+            .unwrap_or(&OrdersOfTarget::default())
             .eviction_rank(new, self.unix);
         loop {
             let alike = self.all_stored().filter(|stored| stored.is_followed == new.is_followed);
-            let all: usize = alike.map(|stored| weight(&stored.entry)).sum();
+            let all: usize = alike.map(|stored| counted_bytes(&stored.entry)).sum();
             let owned = self.all_stored().filter(|stored| is_in_quota(stored));
-            let owned: usize = owned.map(|stored| weight(&stored.entry)).sum();
+            let owned: usize = owned.map(|stored| counted_bytes(&stored.entry)).sum();
             // If the quota already has an order with this target, the new one usually replaces it.
             // It may also be its lift, which must get in even when the quota is full.
-            let is_known = self.by_target.get(stop).is_some_and(|it| it.iter().any(is_in_quota));
-            let has_room = owned + weight(&new.entry) <= QUOTA_BYTES_MAX
-                && (all + weight(&new.entry) <= STORE_BYTES_MAX || *quota.region == self.ours);
+            let is_known =
+                self.by_target.get(stop).is_some_and(|orders| orders.iter().any(is_in_quota));
+            let has_room = owned + counted_bytes(&new.entry) <= QUOTA_BYTES_MAX
+                && (all + counted_bytes(&new.entry) <= STORE_BYTES_MAX
+                    || *quota.region == self.ours);
             if has_room || (is_known && owned <= 2 * QUOTA_BYTES_MAX) {
                 return Ok(true);
             }
@@ -454,21 +466,21 @@ impl OrderStore {
 }
 
 /// Returns the size with which an order counts towards the limits, in bytes.
-pub(crate) fn weight(entry: &OrderEntry) -> usize {
+pub(crate) fn counted_bytes(entry: &OrderEntry) -> usize {
     let names = entry.order.ends.as_ref().map_or(0, |ends| ends.orders.len());
     (entry.sealed.len() + names * size_of::<crate::OrderId>()).max(WEIGHT_MIN)
 }
 
 /// Restores the original date of an order of release 0.2.0 that never expires. That release dates
 /// such an order to a whole second, and counts its renewals in the microseconds.
-fn without_renewals(order: &mut Order) {
+fn strip_legacy_renewal_count(order: &mut Order) {
     if order.ends.is_none() && order.is_forever() {
         order.made = Duration::from_secs(order.made.as_secs());
     }
 }
 
 /// Rounds a time down to the start of its day, in UTC.
-fn day_of(unix: Duration) -> Duration {
+fn start_of_day(unix: Duration) -> Duration {
     Duration::from_secs(unix.as_secs() - unix.as_secs() % DAY_SECONDS)
 }
 

@@ -44,7 +44,7 @@ impl Gateway {
     /// Returns the orders that the driver has to keep for the next start.
     #[must_use]
     pub fn stored_orders(&self) -> Vec<OrderEntry> {
-        self.rules.orders().store().stored()
+        self.rules.orders().store().orders_to_persist()
     }
 
     /// Returns the orders whose signatures the driver has to keep valid: see

@@ -9,7 +9,7 @@ use std::{
 
 use super::{
     following::FollowRules,
-    matter::{TargetOrders, kept_until, named},
+    matter::{OrdersOfTarget, ids_ended_by, must_be_kept_until},
 };
 use crate::model::order::{
     AHEAD_MAX, EndedOrders, FOREVER, LIFT_KEPT, ORDER_LASTS_MAX, ORDERS_NAMED_MAX, Order,
@@ -19,7 +19,7 @@ use crate::model::order::{
 /// The importance of naming an order in a new one. If there are more than [`ORDERS_NAMED_MAX`]
 /// candidates, the least important are left out, the oldest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum NamingPriority {
+enum EndedOrderPriority {
     /// A later order of the same region has already ended it.
     Withdrawn,
     /// This gateway does not have the order, but another gateway may.
@@ -30,16 +30,16 @@ enum NamingPriority {
     Active,
 }
 
-impl TargetOrders {
+impl OrdersOfTarget {
     /// Returns the order for an operator's command. It takes effect whatever dates the known orders
     /// have, because it names those that it ends.
-    pub(super) fn draft(
+    pub(super) fn draft_order(
         &self,
         given: OrderGiven,
-        following: FollowRules<'_>,
+        rules: FollowRules<'_>,
         unix: Duration,
     ) -> Order {
-        let ends = self.ended_by(&given, following, unix);
+        let ends = self.orders_to_end(&given, rules, unix);
         let OrderGiven { stop, is_stop, by, reason, lasts, .. } = given;
         let until =
             if is_stop { expiry_of(lasts, unix) } else { ends.kept.max(expiry_of(None, unix)) };
@@ -48,49 +48,56 @@ impl TargetOrders {
         // dated after the known ones. That release compares whole seconds if an order never
         // expires.
         let is_near = |entry: &&OrderEntry| entry.order.made <= unix.saturating_add(AHEAD_MAX);
-        let earlier = self.entries().filter(is_near).filter(|entry| following.follows(entry));
-        order.made = earlier.map(|entry| time_after(&entry.order)).fold(unix, Duration::max);
+        let earlier = self.entries().filter(is_near).filter(|entry| rules.follows(entry));
+        order.made =
+            earlier.map(|entry| earliest_date_after(&entry.order)).fold(unix, Duration::max);
         if order.is_forever() && order.made.subsec_nanos() > 0 {
-            order.made = time_after(&order);
+            order.made = earliest_date_after(&order);
         }
         // The date is the order's id, and must be unused. A clock that was set back repeats dates.
         // Another region may also have named a future id, which would end the order at once.
-        let named =
-            self.entries().flat_map(named).cloned().chain(self.entries().map(OrderEntry::id));
+        let named = self
+            .entries()
+            .flat_map(ids_ended_by)
+            .cloned()
+            .chain(self.entries().map(OrderEntry::id));
         let taken: BTreeSet<_> =
-            named.filter(|id| id.region == *following.ours).map(|id| id.made).collect();
+            named.filter(|id| id.region == *rules.ours).map(|id| id.made).collect();
         while taken.contains(&order.made) {
-            order.made = time_after(&order);
+            order.made = earliest_date_after(&order);
         }
         Order { ends: Some(ends), ..order }
     }
 
     /// Returns the orders that a new order of our region ends, and how long gateways must remember
     /// that.
-    fn ended_by(
+    fn orders_to_end(
         &self,
         given: &OrderGiven,
-        following: FollowRules<'_>,
+        rules: FollowRules<'_>,
         unix: Duration,
     ) -> EndedOrders {
-        let mut needs = BTreeMap::new();
+        let mut priorities = BTreeMap::new();
         let mut keep_until = Duration::ZERO;
-        for entry in self.entries().filter(|entry| self.is_ended_by(entry, given, following, unix))
+        for entry in
+            self.entries().filter(|entry| self.should_be_ended_by(entry, given, rules, unix))
         {
-            let is_ours = entry.region == *following.ours;
-            let need = if self.is_active(entry, following, unix) {
-                NamingPriority::Active
+            let is_ours = entry.region == *rules.ours;
+            let priority = if self.is_active(entry, rules, unix) {
+                EndedOrderPriority::Active
             } else {
-                NamingPriority::Stored
+                EndedOrderPriority::Stored
             };
-            let known = needs.entry(entry.id()).or_insert(need);
-            *known = need.max(*known);
+            let known = priorities.entry(entry.id()).or_insert(priority);
+            *known = priority.max(*known);
             // Repeat the names in our earlier orders, so that the new order supersedes them.
             if is_ours && entry.suppliers.is_empty() {
-                for id in named(entry) {
-                    needs.entry(id.clone()).or_insert_with(|| self.need_of_inherited(id));
+                for id in ids_ended_by(entry) {
+                    priorities
+                        .entry(id.clone())
+                        .or_insert_with(|| self.priority_of_inherited_id(id));
                 }
-                keep_until = keep_until.max(kept_until(entry));
+                keep_until = keep_until.max(must_be_kept_until(entry));
             }
             // Another region's halt stays in force wherever our region is not followed, and can
             // come back from there at any time. So our lift must be kept for as long as that halt
@@ -100,23 +107,24 @@ impl TargetOrders {
                 keep_until = keep_until.max(limit.min(entry.order.until));
             }
         }
-        let mut needs: Vec<_> = needs.into_iter().collect();
-        needs.sort_by_key(|(id, need)| Reverse((*need, id.made)));
-        let orders = needs.into_iter().map(|(id, _)| id).take(ORDERS_NAMED_MAX).collect();
+        let mut priorities: Vec<_> = priorities.into_iter().collect();
+        priorities.sort_by_key(|(id, priority)| Reverse((*priority, id.made)));
+        let orders = priorities.into_iter().map(|(id, _)| id).take(ORDERS_NAMED_MAX).collect();
         EndedOrders { orders, kept: keep_until }
     }
 
     /// Returns true if the order for this command should name a stored order as ended.
-    fn is_ended_by(
+    fn should_be_ended_by(
         &self,
         entry: &OrderEntry,
         given: &OrderGiven,
-        following: FollowRules<'_>,
+        rules: FollowRules<'_>,
         unix: Duration,
     ) -> bool {
         let order = &entry.order;
-        if entry.region == *following.ours {
-            !(keeps_longer_halt(given, order, unix) && self.may_apply(entry, unix))
+        if entry.region == *rules.ours {
+            !(must_keep_longer_halt(given, order, unix)
+                && self.is_unexpired_and_not_withdrawn(entry, unix))
         } else if given.is_stop {
             // A halt leaves the orders of other regions alone, with one exception: a lift of
             // release 0.2.0 that is dated in the future would end the new halt.
@@ -125,27 +133,27 @@ impl TargetOrders {
             // Name only the halts that our operator may lift here. The lift also counts in regions
             // with another policy, and must not end further halts there.
             given.terms != OrderTerms::OwnOnly
-                && following.is_shared(&given.stop)
-                && self.is_active(entry, following, unix)
+                && rules.is_shared(&given.stop)
+                && self.is_active(entry, rules, unix)
         }
     }
 
     /// Returns the importance of repeating a name from an earlier order of our region.
-    fn need_of_inherited(&self, id: &OrderId) -> NamingPriority {
+    fn priority_of_inherited_id(&self, id: &OrderId) -> EndedOrderPriority {
         let mut of_region = self.entries().filter(|entry| entry.region == id.region);
         if of_region.clone().any(|entry| entry.order.made == id.made) {
-            NamingPriority::Stored
+            EndedOrderPriority::Stored
         } else if of_region.any(|entry| entry.suppliers.is_empty() && entry.order.made > id.made) {
-            NamingPriority::Withdrawn
+            EndedOrderPriority::Withdrawn
         } else {
-            NamingPriority::Unknown
+            EndedOrderPriority::Unknown
         }
     }
 }
 
 /// Returns true if a new halt must leave an existing halt of our region in force, because the
 /// operator asked not to shorten it and it lasts at least as long.
-pub(super) fn keeps_longer_halt(given: &OrderGiven, old: &Order, unix: Duration) -> bool {
+pub(super) fn must_keep_longer_halt(given: &OrderGiven, old: &Order, unix: Duration) -> bool {
     given.is_stop
         && given.terms == OrderTerms::NoShorten
         && old.until >= expiry_of(given.lasts, unix)
@@ -160,7 +168,7 @@ fn expiry_of(lasts: Option<Duration>, unix: Duration) -> Duration {
 }
 
 /// Returns the earliest date that release 0.2.0 treats as later than an order and all its renewals.
-fn time_after(order: &Order) -> Duration {
+fn earliest_date_after(order: &Order) -> Duration {
     if order.until.saturating_sub(order.made) > ORDER_LASTS_MAX {
         return Duration::from_secs(order.made.as_secs().saturating_add(1));
     }

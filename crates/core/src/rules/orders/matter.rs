@@ -28,7 +28,7 @@ const REPLACED_MAX: usize = 4;
 
 /// The orders with one target, the oldest first. Limit: [`PER_QUOTA_MAX`] for each quota.
 #[derive(Clone, Debug, Default)]
-pub(super) struct TargetOrders(Vec<StoredOrder>);
+pub(super) struct OrdersOfTarget(Vec<StoredOrder>);
 
 /// An order in the store, with the state that [`TargetOrders::review`] last computed for it.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ pub(super) struct StoredOrder {
 /// that a flood of the latter cannot evict the former. For the same reason, followed orders are
 /// separate from those that this gateway does not follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct OrderQuota<'a> {
+pub(super) struct StorageQuotaKey<'a> {
     /// The last supplier of the orders or, if they have none, the region that gave them.
     pub(super) region: &'a RegionId,
     is_supplied: bool,
@@ -78,7 +78,7 @@ impl StoredOrder {
 
     /// Returns true if an entry is the same order from the same suppliers. Its signature and local
     /// notes may differ.
-    fn is_copy(&self, other: &OrderEntry) -> bool {
+    fn is_same_order(&self, other: &OrderEntry) -> bool {
         let OrderEntry { region, order, suppliers, .. } = &self.entry;
         *region == other.region && *order == other.order && *suppliers == other.suppliers
     }
@@ -93,9 +93,9 @@ impl StoredOrder {
         self.former_checksum = if is_later { before } else { self.checksum };
     }
 
-    pub(super) fn quota(&self) -> OrderQuota<'_> {
+    pub(super) fn storage_quota_key(&self) -> StorageQuotaKey<'_> {
         let supplier = self.entry.suppliers.last();
-        OrderQuota {
+        StorageQuotaKey {
             region: supplier.unwrap_or(&self.entry.region),
             is_supplied: supplier.is_some(),
             is_followed: self.is_followed,
@@ -118,7 +118,7 @@ pub(super) enum SharingState {
     Expired,
 }
 
-impl TargetOrders {
+impl OrdersOfTarget {
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &StoredOrder> + Clone {
         self.0.iter()
     }
@@ -133,7 +133,7 @@ impl TargetOrders {
 
     /// Returns true if adding this order would change nothing.
     pub(super) fn already_covers(&self, new: &StoredOrder) -> bool {
-        let is_known = |stored: &&StoredOrder| supersedes(&stored.entry, &new.entry);
+        let is_known = |stored: &&StoredOrder| makes_redundant(&stored.entry, &new.entry);
         // A peer that still shares an outdated halt shows that it has not been lifted. Its copy is
         // therefore news, and makes ours shared again.
         let is_renewed = |stored: &StoredOrder| {
@@ -148,14 +148,15 @@ impl TargetOrders {
     }
 
     /// Adds an order, and removes those that it supersedes.
-    pub(super) fn add(&mut self, new: &StoredOrder) {
-        if let Some(known) = self.0.iter_mut().find(|stored| stored.is_copy(&new.entry)) {
+    pub(super) fn add_and_drop_redundant(&mut self, new: &StoredOrder) {
+        if let Some(known) = self.0.iter_mut().find(|stored| stored.is_same_order(&new.entry)) {
             known.entry.notes.is_given_here |= new.entry.notes.is_given_here;
-            if !supersedes(&known.entry, &new.entry) {
+            if !makes_redundant(&known.entry, &new.entry) {
                 known.replace_signature(&new.entry);
             }
         }
-        if let Some(known) = self.0.iter_mut().find(|stored| supersedes(&stored.entry, &new.entry))
+        if let Some(known) =
+            self.0.iter_mut().find(|stored| makes_redundant(&stored.entry, &new.entry))
         {
             if known.entry.order == new.entry.order {
                 known.entry.compared = known.entry.compared.max(new.entry.compared);
@@ -167,12 +168,13 @@ impl TargetOrders {
         // An order from our own file already lists the halts that it replaced, which are gone by
         // now.
         if added.entry.notes.replaced.is_empty() {
-            added.entry.notes.replaced = self.replaced_by(&new.entry);
+            added.entry.notes.replaced = self.halts_replaced_by(&new.entry);
         }
-        self.0.retain(|stored| !supersedes(&new.entry, &stored.entry));
+        self.0.retain(|stored| !makes_redundant(&new.entry, &stored.entry));
         self.0.push(added);
         self.0.sort_by(|a, b| (a.entry.order.made, &a.entry).cmp(&(b.entry.order.made, &b.entry)));
-        let is_in_quota = |stored: &StoredOrder| stored.quota() == new.quota();
+        let is_in_quota =
+            |stored: &StoredOrder| stored.storage_quota_key() == new.storage_quota_key();
         if self.0.iter().filter(|stored| is_in_quota(stored)).count() > PER_QUOTA_MAX
             && let Some(oldest) = self
                 .0
@@ -184,9 +186,10 @@ impl TargetOrders {
     }
 
     /// Returns the halts that a new order withdraws, so that operators can still see them.
-    fn replaced_by(&self, new: &OrderEntry) -> Vec<ReplacedHalt> {
-        let ended =
-            self.entries().filter(|old| withdraws(new, old) && self.may_apply(old, new.order.made));
+    fn halts_replaced_by(&self, new: &OrderEntry) -> Vec<ReplacedHalt> {
+        let ended = self.entries().filter(|old| {
+            ends_everywhere(new, old) && self.is_unexpired_and_not_withdrawn(old, new.order.made)
+        });
         let replaced = ended.map(|old| ReplacedHalt {
             order: Order { ends: None, ..old.order.clone() },
             lifted_by: old.notes.lifted_by.clone(),
@@ -195,12 +198,13 @@ impl TargetOrders {
     }
 
     /// Returns the lift from another region that ends a halt at this gateway.
-    fn lift_of(&self, halt: &OrderEntry, following: FollowRules<'_>) -> Option<Box<Lift>> {
+    fn foreign_lift_of(&self, halt: &OrderEntry, rules: FollowRules<'_>) -> Option<Box<Lift>> {
         if !halt.order.is_stop {
             return None;
         }
-        let mut lifts =
-            self.entries().filter(|lift| would_end(lift, halt) && following.may_lift(lift, halt));
+        let mut lifts = self
+            .entries()
+            .filter(|lift| ends_where_followed(lift, halt) && rules.may_lift(lift, halt));
         // Later orders of the lifting region also name this halt, but other operators may have
         // given them. So keep the lift that was noted first.
         if let Some(noted) = &halt.notes.lifted_by
@@ -215,8 +219,8 @@ impl TargetOrders {
 
     /// Stores a renewed signature from our driver. Ignores it if, while the driver was signing, the
     /// order was replaced or a sibling signed it with a later date.
-    pub(super) fn renew(&mut self, signed: &OrderEntry, unix: Duration) {
-        if let Some(known) = self.0.iter_mut().find(|stored| stored.is_copy(signed))
+    pub(super) fn store_renewed_signature(&mut self, signed: &OrderEntry, unix: Duration) {
+        if let Some(known) = self.0.iter_mut().find(|stored| stored.is_same_order(signed))
             && known.entry.credible_renewal(unix) <= signed.renewed
         {
             known.replace_signature(signed);
@@ -224,7 +228,7 @@ impl TargetOrders {
     }
 
     /// Recomputes the state of each order for this time and these rules.
-    pub(super) fn review(&mut self, following: FollowRules<'_>, unix: Duration) {
+    pub(super) fn recompute_states(&mut self, rules: FollowRules<'_>, unix: Duration) {
         let results = self.0.iter().map(|StoredOrder { entry, state, .. }| {
             let is_old = entry.compared.is_some_and(|day| day.saturating_add(LIFT_KEPT) < unix);
             let state = if *state == SharingState::Unsigned {
@@ -236,17 +240,17 @@ impl TargetOrders {
             } else {
                 SharingState::Shared
             };
-            (state, self.is_active(entry, following, unix), self.lift_of(entry, following))
+            (state, self.is_active(entry, rules, unix), self.foreign_lift_of(entry, rules))
         });
         let results: Vec<_> = results.collect();
         for (stored, result) in self.0.iter_mut().zip(results) {
             (stored.state, stored.is_active, stored.entry.notes.lifted_by) = result;
-            (stored.is_followed, stored.is_reviewed) = (following.follows(&stored.entry), true);
+            (stored.is_followed, stored.is_reviewed) = (rules.follows(&stored.entry), true);
         }
     }
 
     /// Records that this gateway has missed no lift until this day.
-    pub(super) fn note_compared(&mut self, day: Duration) {
+    pub(super) fn note_no_lift_missed(&mut self, day: Duration) {
         for stored in self.0.iter_mut().filter(|stored| stored.state == SharingState::Shared) {
             stored.entry.compared = stored.entry.compared.max(Some(day));
         }
@@ -256,18 +260,20 @@ impl TargetOrders {
     pub(super) fn is_active(
         &self,
         halt: &OrderEntry,
-        following: FollowRules<'_>,
+        rules: FollowRules<'_>,
         unix: Duration,
     ) -> bool {
-        self.may_apply(halt, unix)
-            && following.follows(halt)
-            && !self.entries().any(|lift| would_end(lift, halt) && following.may_lift(lift, halt))
+        self.is_unexpired_and_not_withdrawn(halt, unix)
+            && rules.follows(halt)
+            && !self
+                .entries()
+                .any(|lift| ends_where_followed(lift, halt) && rules.may_lift(lift, halt))
     }
 
     /// Returns true if an order is a stop that has neither expired nor been withdrawn. It then
     /// applies wherever it is followed, unless another region's lift counts there.
-    pub(super) fn may_apply(&self, halt: &OrderEntry, unix: Duration) -> bool {
-        halt.order.is_stop && halt.order.until > unix && !self.is_withdrawn(halt)
+    pub(super) fn is_unexpired_and_not_withdrawn(&self, halt: &OrderEntry, unix: Duration) -> bool {
+        halt.order.is_stop && halt.order.until > unix && !self.is_withdrawn_by_own_region(halt)
     }
 
     /// Returns a key by which orders are evicted, the lowest first. Orders in force here rank
@@ -277,15 +283,15 @@ impl TargetOrders {
         stored: &StoredOrder,
         unix: Duration,
     ) -> (bool, bool, Duration) {
-        let lifts_other = named(&stored.entry).any(|id| id.region != stored.entry.region);
-        let may_apply = self.may_apply(&stored.entry, unix);
+        let lifts_other = ids_ended_by(&stored.entry).any(|id| id.region != stored.entry.region);
+        let may_apply = self.is_unexpired_and_not_withdrawn(&stored.entry, unix);
         let is_needed = stored.state != SharingState::Expired && (lifts_other || may_apply);
         (stored.is_active && may_apply, is_needed, stored.entry.order.made)
     }
 
     /// Returns true if a later order of its own region has ended an order.
-    pub(super) fn is_withdrawn(&self, entry: &OrderEntry) -> bool {
-        self.entries().any(|later| withdraws(later, entry))
+    pub(super) fn is_withdrawn_by_own_region(&self, entry: &OrderEntry) -> bool {
+        self.entries().any(|later| ends_everywhere(later, entry))
     }
 
     /// Returns true if an order can no longer have any effect.
@@ -293,17 +299,17 @@ impl TargetOrders {
     /// A lift does not expire before a halt that it ends, because the halt would then apply again.
     /// Either the lift stays for as long as the halt lasts, or both expire together.
     fn is_expired(&self, entry: &OrderEntry, unix: Duration) -> bool {
-        let is_over = |entry: &OrderEntry| entry.order.until.max(kept_until(entry)) <= unix;
+        let is_over = |entry: &OrderEntry| entry.order.until.max(must_be_kept_until(entry)) <= unix;
         // A withdrawn order expires together with the order that has withdrawn it.
         let is_void = |entry: &OrderEntry| {
-            kept_until(entry) <= unix
-                && self.entries().any(|it| is_over(it) && withdraws(it, entry))
+            must_be_kept_until(entry) <= unix
+                && self.entries().any(|later| is_over(later) && ends_everywhere(later, entry))
         };
         // A halt that only this order keeps from applying.
         let is_held_back = |halt: &OrderEntry| {
             halt.order.is_stop
                 && halt.order.until > unix
-                && would_end(entry, halt)
+                && ends_where_followed(entry, halt)
                 && !is_void(halt)
         };
         is_void(entry) || (is_over(entry) && !self.entries().any(is_held_back))
@@ -312,7 +318,7 @@ impl TargetOrders {
 
 /// Returns the time until which gateways must keep an order, in order to remember what it has
 /// ended.
-pub(super) fn kept_until(entry: &OrderEntry) -> Duration {
+pub(super) fn must_be_kept_until(entry: &OrderEntry) -> Duration {
     let Order { is_stop, made, until, ends, .. } = &entry.order;
     match (ends, is_stop) {
         (Some(ends), true) => ends.kept,
@@ -325,13 +331,13 @@ pub(super) fn kept_until(entry: &OrderEntry) -> Duration {
 }
 
 /// Returns the ids of the orders that this order ends.
-pub(super) fn named(entry: &OrderEntry) -> impl Iterator<Item = &OrderId> {
+pub(super) fn ids_ended_by(entry: &OrderEntry) -> impl Iterator<Item = &OrderId> {
     entry.order.ends.iter().flat_map(|ends| &ends.orders)
 }
 
 /// Returns true if `later` ends `earlier` at the gateways that accept it as doing so. The caller
 /// checks whether this gateway is one of them.
-fn would_end(later: &OrderEntry, earlier: &OrderEntry) -> bool {
+fn ends_where_followed(later: &OrderEntry, earlier: &OrderEntry) -> bool {
     let lists = |entry: &OrderEntry, other: &OrderEntry| {
         entry.order.ends.as_ref().is_some_and(|ends| ends.orders.contains(&other.id()))
     };
@@ -348,19 +354,20 @@ fn would_end(later: &OrderEntry, earlier: &OrderEntry) -> bool {
 
 /// Returns true if both orders are from the same region, and `entry` is followed wherever `other`
 /// is. An order with an additional supplier is followed at fewer gateways.
-fn has_authority_over(entry: &OrderEntry, other: &OrderEntry) -> bool {
-    entry.region == other.region && entry.suppliers.iter().all(|it| other.suppliers.contains(it))
+fn is_followed_wherever(entry: &OrderEntry, other: &OrderEntry) -> bool {
+    entry.region == other.region
+        && entry.suppliers.iter().all(|supplier| other.suppliers.contains(supplier))
 }
 
 /// Returns true if `later` ends `earlier` at every gateway.
-fn withdraws(later: &OrderEntry, earlier: &OrderEntry) -> bool {
-    has_authority_over(later, earlier) && would_end(later, earlier)
+fn ends_everywhere(later: &OrderEntry, earlier: &OrderEntry) -> bool {
+    is_followed_wherever(later, earlier) && ends_where_followed(later, earlier)
 }
 
 /// Returns true if `new` has all the effects of `old`, so that a gateway with `new` can forget
 /// `old`.
-fn supersedes(new: &OrderEntry, old: &OrderEntry) -> bool {
-    if !has_authority_over(new, old) {
+fn makes_redundant(new: &OrderEntry, old: &OrderEntry) -> bool {
+    if !is_followed_wherever(new, old) {
         return false;
     }
     if new.order == old.order {
@@ -385,9 +392,9 @@ fn supersedes(new: &OrderEntry, old: &OrderEntry) -> bool {
             let is_named =
                 |id: &OrderId| ends.orders.contains(id) || (is_full && id.region == new.region);
             new_order.made > old_order.made
-                && would_end(new, old)
-                && named(old).all(is_named)
-                && kept_until(new) >= kept_until(old)
+                && ends_where_followed(new, old)
+                && ids_ended_by(old).all(is_named)
+                && must_be_kept_until(new) >= must_be_kept_until(old)
         }
         (None, None) => {
             (new_order.made, new_order) > (old_order.made, old_order)

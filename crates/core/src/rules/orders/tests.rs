@@ -48,9 +48,10 @@ impl Site {
             lasts,
             terms: Default::default(),
         };
-        let mut entry = self.store.give(given, &self.policy, at(self.unix)).unwrap();
+        let mut entry =
+            self.store.create_order_from_command(given, &self.policy, at(self.unix)).unwrap();
         entry.signer = Some("signer".parse().unwrap());
-        self.store.restore(entry.clone(), &self.policy);
+        self.store.restore_persisted_order(entry.clone(), &self.policy);
         self.review();
         entry
     }
@@ -69,14 +70,17 @@ impl Site {
 
     fn take<'a>(&mut self, entries: impl IntoIterator<Item = &'a OrderEntry>) -> &mut Self {
         for entry in entries {
-            self.store.take(entry.clone(), &self.policy, at(self.unix)).1.unwrap_or_default();
+            self.store
+                .add_order_from_peer(entry.clone(), &self.policy, at(self.unix))
+                .1
+                .unwrap_or_default();
         }
         self.review();
         self
     }
 
     fn review(&mut self) {
-        self.store.review(&self.policy, at(self.unix));
+        self.store.recompute_active_orders(&self.policy, at(self.unix));
     }
 
     /// Lets time pass, with a link to another region and a trusted clock.
@@ -85,7 +89,7 @@ impl Site {
         while self.unix < end {
             self.unix = end.min(self.unix + 100 * DAY);
             self.review();
-            self.store.note_compared();
+            self.store.note_no_lift_missed();
             self.store.forget_expired();
         }
         self
@@ -93,11 +97,12 @@ impl Site {
 
     fn is_halted(&mut self) -> bool {
         self.review();
-        self.store.in_force().stops_caller("choria=alice").is_some()
+        self.store.active_orders().stops_caller("choria=alice").is_some()
     }
 
     fn shared(&self) -> Vec<OrderEntry> {
-        let shared = self.store.keys().flat_map(|key| self.store.shared(key));
+        let shared =
+            self.store.shared_keys().flat_map(|key| self.store.shared_orders_with_checksums(key));
         shared
             .map(|(entry, _)| OrderEntry {
                 compared: None,
@@ -133,7 +138,7 @@ fn lift_counts_where_its_region_is_followed_and_halts_are_shared() {
         assert!(eu.is_halted(), "{:?}", eu.policy);
     }
     eu.policy = Policy::default();
-    eu.store.forget(&[region("ap")].into());
+    eu.store.forget_orders_from(&[region("ap")].into());
     assert!(eu.is_halted(), "the lifting region was removed");
 }
 
@@ -225,7 +230,7 @@ fn order_without_a_signature_counts_as_one_of_its_supplier() {
     assert!(!eu.take([&supplied_by("us", &halt)]).is_halted());
     eu.policy = following(&["ap", "us"]);
     assert!(eu.is_halted());
-    eu.store.forget(&[region("us")].into());
+    eu.store.forget_orders_from(&[region("us")].into());
     assert!(!eu.is_halted());
 
     let lift = Site::new("ap").take([&halt]).lift();
@@ -252,7 +257,10 @@ fn orders_of_0_2_end_earlier_ones_and_have_no_future_date() {
     eu.halt();
     assert!(eu.take([&dated("us", false, at(NOW - 1), FOREVER)]).is_halted());
     let future = dated("us", false, at(NOW + 1) + AHEAD_MAX, FOREVER);
-    assert_eq!(eu.store.take(future, &eu.policy, at(NOW)), (false, Err(OrderRefusal::Ahead)));
+    assert_eq!(
+        eu.store.add_order_from_peer(future, &eu.policy, at(NOW)),
+        (false, Err(OrderRefusal::Ahead))
+    );
     assert!(!eu.take([&dated("us", false, at(NOW + 1), FOREVER)]).is_halted());
     assert!(eu.take([&dated("us", true, at(NOW + 2), at(NOW + 5))]).is_halted());
     assert!(!eu.run(5).is_halted(), "the short halt has not replaced the lift");
@@ -262,7 +270,10 @@ fn orders_of_0_2_end_earlier_ones_and_have_no_future_date() {
 fn halt_that_has_expired_here_is_a_difference_and_holds_if_the_clock_is_corrected() {
     let halt = Site::new("us").halt_for(100);
     let mut eu = Site { unix: NOW + 100, ..Site::new("eu") };
-    assert_eq!(eu.store.take(halt, &eu.policy, at(eu.unix)).1, Err(OrderRefusal::Expired));
+    assert_eq!(
+        eu.store.add_order_from_peer(halt, &eu.policy, at(eu.unix)).1,
+        Err(OrderRefusal::Expired)
+    );
     assert!(!eu.is_halted() && eu.shared().is_empty());
     eu.unix = NOW;
     assert!(eu.is_halted());
@@ -301,11 +312,11 @@ fn lifts_and_lifted_halts_leave_room_for_halts() {
     for number in 0..ORDERS_MAX {
         let stop = caller(&format!("c{number}"));
         let halt = eu.give(stop.clone(), true, None);
-        assert_eq!(eu.store.is_full(&caller("alice")), number + 1 == ORDERS_MAX);
+        assert_eq!(eu.store.is_at_own_order_limit(&caller("alice")), number + 1 == ORDERS_MAX);
         us.take([&halt]).give(stop, false, None);
     }
-    assert!(!us.store.is_full(&caller("alice")));
-    assert!(!eu.take(&us.shared()).store.is_full(&caller("alice")));
+    assert!(!us.store.is_at_own_order_limit(&caller("alice")));
+    assert!(!eu.take(&us.shared()).store.is_at_own_order_limit(&caller("alice")));
 }
 
 #[test]
@@ -317,13 +328,13 @@ fn region_that_floods_uses_up_only_its_own_room() {
         (entry.order.stop, entry.sealed) = (caller(&format!("c{number}")), vec![0; 1 << 20].into());
         entry
     };
-    let take = |number| eu.store.take(large(number), &eu.policy, at(NOW)).1;
+    let take = |number| eu.store.add_order_from_peer(large(number), &eu.policy, at(NOW)).1;
     let taken: Vec<_> = (0..9).map(take).collect();
     assert_eq!(taken[7..], [Ok(()), Err(OrderRefusal::Full)]);
     assert!(eu.take([&halt]).is_halted());
     eu.policy = following(&["ap"]);
     eu.review();
-    let mut take = |number| eu.store.take(large(number), &eu.policy, at(NOW));
+    let mut take = |number| eu.store.add_order_from_peer(large(number), &eu.policy, at(NOW));
     assert_eq!(take(9), (true, Ok(())), "one that stops nothing makes room");
     assert_eq!(take(0), (false, Ok(())), "the least needed one does not come back");
     assert_eq!(eu.store.len(), 9);
@@ -339,7 +350,7 @@ fn orders_that_a_region_passes_on_displace_none_that_count() {
         let invented = Site { unix: NOW + number, ..Site::new("xx") }.halt();
         eu.take([&supplied_by("us", &invented)]);
     }
-    let halting: Vec<_> = eu.store.halting(&caller("alice")).cloned().collect();
+    let halting: Vec<_> = eu.store.regions_halting(&caller("alice")).cloned().collect();
     assert_eq!(halting, [region("ap"), region("us")]);
 }
 
@@ -349,7 +360,8 @@ fn refusal_is_a_fault_only_if_the_order_would_count() {
     let halt = Site::new("us").halt();
     let suppliers = (0..=SUPPLIERS_MAX).map(|number| region(&format!("r{number}"))).collect();
     let far = OrderEntry { suppliers, signer: None, ..halt.clone() };
-    let take = |eu: &mut Site, policy| eu.store.take(far.clone(), &policy, at(NOW)).1;
+    let take =
+        |eu: &mut Site, policy| eu.store.add_order_from_peer(far.clone(), &policy, at(NOW)).1;
     assert_eq!(take(&mut eu, Policy::default()), Err(OrderRefusal::TooManySuppliers));
     assert_eq!(take(&mut eu, following(&["us"])), Ok(()));
     assert_eq!(take(eu.take([&halt]), Policy::default()), Ok(()), "a better copy is known");
@@ -367,7 +379,7 @@ fn halt_after_a_lasting_lift_is_no_renewal_for_release_0_2() {
 fn order_is_confirmed_only_after_a_review() {
     let (mut eu, halt) = (Site::new("eu"), Site::new("us").halt());
     let effect = |eu: &Site| eu.store.effect(&caller("alice"), &halt.id(), &eu.policy);
-    assert!(eu.store.take(halt.clone(), &eu.policy, at(NOW)).0);
+    assert!(eu.store.add_order_from_peer(halt.clone(), &eu.policy, at(NOW)).0);
     assert_eq!(effect(&eu), OrderEffect::Missing);
     eu.review();
     assert_eq!(effect(&eu), OrderEffect::InForce);
@@ -378,21 +390,21 @@ fn only_the_two_ends_can_take_a_link_out_of_use() {
     let link = |with: &str| Stop::Link { with: region(with) };
     let (mut eu, mut us) = (Site { policy: following(&[]), ..Site::new("eu") }, Site::new("us"));
     eu.take([&Site::new("ap").give(link("us"), true, None)]);
-    let is_down = |site: &Site, with| site.store.in_force().has_disabled_links(&region(with));
+    let is_down = |site: &Site, with| site.store.active_orders().has_disabled_links(&region(with));
     assert!(!is_down(&eu, "us") && !is_down(&eu, "ap"), "our region is at neither end");
     let theirs = us.give(link("eu"), true, None);
     assert!(!is_down(eu.take([&supplied_by("ap", &theirs)]), "us"), "ap may have invented it");
     eu.take([&theirs]).give(link("us"), true, None);
     eu.give(link("us"), false, None);
     assert!(is_down(&eu, "us"), "the other end has not lifted it");
-    assert_eq!(eu.store.in_force().origin(&link("us")), Some(&region("us")));
+    assert_eq!(eu.store.active_orders().origin(&link("us")), Some(&region("us")));
 }
 
 #[test]
 fn a_halt_applies_to_callers_with_and_without_a_kind() {
     let mut eu = Site::new("eu");
     eu.halt();
-    let halted = |caller| eu.store.in_force().stops_caller(caller).is_some();
+    let halted = |caller| eu.store.active_orders().stops_caller(caller).is_some();
     assert!(halted("choria=alice") && halted("alice"));
     assert!(!halted("up=alice") && !halted("bob"));
 }
@@ -460,10 +472,10 @@ proptest! {
             in_order.take(&all);
             // One gateway gets a part, and another one the rest together with the file of the first.
             let (part, rest) = shuffled.split_at(cut.min(shuffled.len()));
-            first.take(part).store.stored().into_iter().for_each(|entry| second.store.restore(entry, &second.policy));
+            first.take(part).store.orders_to_persist().into_iter().for_each(|entry| second.store.restore_persisted_order(entry, &second.policy));
             second.take(rest);
             prop_assert_eq!(second.shared(), in_order.shared());
-            prop_assert_eq!(second.store.in_force(), in_order.store.in_force());
+            prop_assert_eq!(second.store.active_orders(), in_order.store.active_orders());
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{
     OrderStore,
     following::FollowRules,
-    matter::{SharingState, StoredOrder, TargetOrders, kept_until, named},
+    matter::{OrdersOfTarget, SharingState, StoredOrder, ids_ended_by, must_be_kept_until},
 };
 use crate::model::{
     order::{HaltSettings, Order, OrderEffect, OrderId, OrderView, Stop},
@@ -17,7 +17,7 @@ impl OrderStore {
     pub(crate) fn views(&self, policy: &Policy) -> Vec<OrderView> {
         let (following, mut all) = (self.follow_rules(policy), Vec::new());
         for orders in self.by_target.values() {
-            let active_entries = self.active_entries(orders, following);
+            let active_entries = self.active_orders_of_target(orders, following);
             let mut views: Vec<_> = current(orders).collect();
             let holds = |stored: &StoredOrder| active_entries.contains(&&stored.entry);
             // An order may be known in several forms, from several suppliers.
@@ -29,7 +29,7 @@ impl OrderStore {
                 let mut order = Order { ends: None, ..stored.entry.order.clone() };
                 // A halt that has expired still ends the orders that it names.
                 if order.until <= self.unix {
-                    (order.is_stop, order.until) = (false, kept_until(&stored.entry));
+                    (order.is_stop, order.until) = (false, must_be_kept_until(&stored.entry));
                 }
                 OrderView {
                     order,
@@ -55,12 +55,12 @@ impl OrderStore {
         let mut returning = Vec::new();
         for (_, orders) in self.by_target.iter().filter(|(stop, _)| stop.is_halt()) {
             let mut seen: BTreeSet<_> =
-                self.active_entries(orders, before).iter().map(|halt| halt.id()).collect();
+                self.active_orders_of_target(orders, before).iter().map(|halt| halt.id()).collect();
             let mut remaining = orders.clone();
             remaining.retain(|stored| {
                 !stored.entry.sources().any(|region| then.removed.contains(region))
             });
-            for halt in self.active_entries(&remaining, after) {
+            for halt in self.active_orders_of_target(&remaining, after) {
                 if seen.insert(halt.id()) {
                     let view = OrderView::new(
                         halt.region.clone(),
@@ -75,18 +75,19 @@ impl OrderStore {
 
     /// Returns true if an operator gave this order as a lift. An expired halt looks the same.
     pub(crate) fn is_lift(&self, OrderView { order, region, .. }: &OrderView) -> bool {
-        let mut all = self.by_target.get(&order.stop).into_iter().flat_map(TargetOrders::entries);
+        let mut all = self.by_target.get(&order.stop).into_iter().flat_map(OrdersOfTarget::entries);
         all.any(|it| it.region == *region && it.order.made == order.made && !it.order.is_stop)
     }
 
     /// Returns the effect that an order has here.
     pub(crate) fn effect(&self, stop: &Stop, id: &OrderId, policy: &Policy) -> OrderEffect {
         let following = self.follow_rules(policy);
-        let all = self.by_target.get(stop).into_iter().flat_map(TargetOrders::iter);
+        let all = self.by_target.get(stop).into_iter().flat_map(OrdersOfTarget::iter);
         let all = all.filter(|stored| stored.is_reviewed);
         let mut copies = all.clone().filter(|stored| stored.entry.id() == *id).peekable();
         if copies.peek().is_none() {
-            let is_ended = all.flat_map(|stored| named(&stored.entry)).any(|named| named == id);
+            let is_ended =
+                all.flat_map(|stored| ids_ended_by(&stored.entry)).any(|named| named == id);
             return if is_ended { OrderEffect::Ended } else { OrderEffect::Missing };
         }
         let followed = copies.filter(|stored| following.follows(&stored.entry));
@@ -99,7 +100,7 @@ impl OrderStore {
         // At the other end of a link, the same target has our region's name.
         let is_theirs = stop.link() == Some(&self.ours);
         let here = if is_theirs { Stop::Link { with: id.region.clone() } } else { stop.clone() };
-        self.force.origin(&here).cloned().map_or(OrderEffect::InForce, OrderEffect::StillStopped)
+        self.active.origin(&here).cloned().map_or(OrderEffect::InForce, OrderEffect::StillStopped)
     }
 
     /// Returns the orders of our region about forwarding.
@@ -109,8 +110,8 @@ impl OrderStore {
 }
 
 /// Returns the orders with a target that have neither expired nor been ended by their own region.
-fn current(orders: &TargetOrders) -> impl Iterator<Item = &StoredOrder> {
+fn current(orders: &OrdersOfTarget) -> impl Iterator<Item = &StoredOrder> {
     orders.iter().filter(|stored| {
-        stored.state != SharingState::Expired && !orders.is_withdrawn(&stored.entry)
+        stored.state != SharingState::Expired && !orders.is_withdrawn_by_own_region(&stored.entry)
     })
 }

@@ -56,11 +56,11 @@ impl Rules {
         }
         let store = self.orders.store();
         let takes_room = given.is_stop || matches!(stop, Stop::Forwarding { .. });
-        if takes_room && store.is_full(stop) {
+        if takes_room && store.is_at_own_order_limit(stop) {
             return Err(OrderError::Full(me.clone()));
         }
         // Our own halt may hold in another region, even if it does not hold here.
-        if given.is_stop || store.has_own(stop) {
+        if given.is_stop || store.has_own_order_for(stop) {
             return Ok(());
         }
         if given.terms == OrderTerms::OwnOnly {
@@ -69,7 +69,7 @@ impl Rules {
         if let Some(region) = self.halting_beyond_spoke(stop, view) {
             return Err(OrderError::AtSpoke(stop.clone(), region));
         }
-        match store.in_force().origin(stop) {
+        match store.active_orders().origin(stop) {
             // The configuration may make the gateways observe, without an order to lift.
             None if matches!(stop, Stop::Forwarding { .. }) => Ok(()),
             None => Err(OrderError::NothingHolds(stop.clone())),
@@ -89,14 +89,14 @@ impl Rules {
         if !view.may_be_site() || self.policy().halts != Halts::Shared {
             return None;
         }
-        let mut halting = self.orders.store().halting(stop);
+        let mut halting = self.orders.store().regions_halting(stop);
         halting.find(|region| *region != view.region() && !view.is_apart(region)).cloned()
     }
 
     /// Returns the orders whose signatures the driver has to keep valid: see
     /// [`OrderEntry::signature_work`].
     pub(crate) fn own_orders(&self) -> Vec<OrderEntry> {
-        let mut own: Vec<_> = self.orders.store().own().cloned().collect();
+        let mut own: Vec<_> = self.orders.store().own_shared_orders().cloned().collect();
         own.iter_mut().for_each(|entry| self.discard_revoked_signature(entry));
         own
     }

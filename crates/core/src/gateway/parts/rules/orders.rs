@@ -72,17 +72,17 @@ impl OrderState {
 
     /// Returns true if an order has taken links between our region and this one out of use.
     pub(crate) fn has_disabled_links(&self, region: &RegionId) -> bool {
-        self.store.in_force().has_disabled_links(region)
+        self.store.active_orders().has_disabled_links(region)
     }
 
     /// Returns the orders in force here.
     pub(crate) const fn in_force(&self) -> &ActiveOrders {
-        self.store.in_force()
+        self.store.active_orders()
     }
 
     /// Returns the orders that would be in force here under this policy.
     pub(crate) fn under(&self, policy: &Policy) -> ActiveOrders {
-        self.store.following(policy)
+        self.store.active_orders_under(policy)
     }
 
     /// Notes a change that may affect which orders are in force.
@@ -126,7 +126,7 @@ impl OrderState {
     /// Takes the orders that were stored before the start.
     pub(crate) fn restore(&mut self, orders: Vec<OrderEntry>, policy: &Policy) {
         for entry in orders {
-            self.store.restore(entry, policy);
+            self.store.restore_persisted_order(entry, policy);
         }
         self.wake();
     }
@@ -139,19 +139,19 @@ impl OrderState {
         unix: Duration,
     ) -> Option<OrderEntry> {
         self.wake_at_once();
-        self.store.give(given, policy, unix)
+        self.store.create_order_from_command(given, policy, unix)
     }
 
     /// Takes an order of our operator back from the driver, with its signature.
     pub(crate) fn on_signed(&mut self, mut entry: OrderEntry, policy: &Policy) {
         entry.notes.is_given_here = true;
         self.wake_at_once();
-        self.store.restore(entry, policy);
+        self.store.restore_persisted_order(entry, policy);
     }
 
     /// Takes the orders whose signatures the driver has replaced.
     pub(crate) fn on_renewed(&mut self, orders: &[OrderEntry]) {
-        orders.iter().for_each(|entry| self.store.renew(entry));
+        orders.iter().for_each(|entry| self.store.store_renewed_signature(entry));
         self.wake();
     }
 
@@ -162,27 +162,27 @@ impl OrderState {
         policy: &Policy,
         unix: Duration,
     ) -> Result<(), OrderRefusal> {
-        let (is_new, taken) = self.store.take(entry, policy, unix);
+        let (is_new, taken) = self.store.add_order_from_peer(entry, policy, unix);
         self.stale |= is_new;
         taken
     }
 
     /// Forgets the orders that these regions have given or supplied.
     pub(crate) fn forget(&mut self, regions: &BTreeSet<RegionId>) {
-        self.stale |= self.store.forget(regions);
+        self.stale |= self.store.forget_orders_from(regions);
     }
 
     /// Works out which orders are in force. Returns the keys that peers have to be offered.
     pub(crate) fn review(&mut self, input: ReviewInput<'_>) -> Vec<OrderKey> {
         let ReviewInput { policy, is_linked, now } = input;
-        let changed = self.store.review(policy, now.unix);
+        let changed = self.store.recompute_active_orders(policy, now.unix);
         if is_linked {
-            self.store.note_compared();
+            self.store.note_no_lift_missed();
         }
         if self.trusted_at <= now.mono {
             self.store.forget_expired();
         }
-        let left = self.store.next_change().map(|at| at.saturating_sub(now.unix).min(REVIEW_MAX));
+        let left = self.store.next_expiry().map(|at| at.saturating_sub(now.unix).min(REVIEW_MAX));
         self.due = left.map(|left| now.mono + left);
         let thousands = u32::try_from(self.store.len() / 1000).unwrap_or(u32::MAX);
         self.paused_until = now.mono + PAUSE_PER_THOUSAND * thousands;

@@ -10,7 +10,7 @@ use crate::{
         parts::rules::membership::Membership,
     },
     regions::SignedEntry,
-    rules::orders::{OrderStore, weight},
+    rules::orders::{OrderStore, counted_bytes},
 };
 
 impl Replica for Membership {
@@ -52,7 +52,7 @@ impl OrdersFor<'_> {
         let Self { store, sharing, peer } = self;
         // A spoke keeps the halts that it got from another site before they became spokes.
         let is_sibling = sharing.is_sibling(peer);
-        store.shared(key).filter(move |(entry, _)| {
+        store.shared_orders_with_checksums(key).filter(move |(entry, _)| {
             is_sibling || entry.sources().all(|region| sharing.shares_region(peer, region))
         })
     }
@@ -67,7 +67,7 @@ impl Replica for OrdersFor<'_> {
     }
 
     fn keys(&self) -> impl Iterator<Item = &OrderKey> {
-        self.store.keys()
+        self.store.shared_keys()
     }
 
     fn checksum(&self, key: &OrderKey) -> Option<u64> {
@@ -77,7 +77,7 @@ impl Replica for OrdersFor<'_> {
     /// A renewal also replaces the links, on which peers then offer the signatures that they still
     /// have. Fetching these would double the traffic.
     fn has(&self, key: &OrderKey, checksum: u64) -> bool {
-        [self.checksum(key), self.store.former_checksum(key)].contains(&Some(checksum))
+        [self.checksum(key), self.store.checksum_before_renewal(key)].contains(&Some(checksum))
     }
 
     fn entries(&self, key: &OrderKey) -> Vec<OrderEntry> {
@@ -85,6 +85,6 @@ impl Replica for OrdersFor<'_> {
     }
 
     fn size(entry: &OrderEntry) -> usize {
-        weight(entry)
+        counted_bytes(entry)
     }
 }
