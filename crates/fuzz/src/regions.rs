@@ -20,7 +20,7 @@ pub(crate) fn list(bytes: &[u8], meter: Meter) -> bool {
         });
         let merged = list.merge(signed, Source::Untrusted);
         for status in list.statuses() {
-            drop((list.revoked(&status.region), list.shared(&status.region)));
+            drop((list.all_revoked(&status.region), list.entries_for_peers(&status.region)));
         }
         !merged.changed.is_empty()
     })

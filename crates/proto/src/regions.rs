@@ -3,8 +3,8 @@
 use antiphon_core::{
     Control, OFFERED_MAX, WANTED_MAX,
     regions::{
-        ENTRIES_MAX, ENTRY_BYTES_MAX, ListMessage, OperatorKey, SIGNATURES_MAX, SealedEntry,
-        Signature,
+        ENTRIES_MAX, ENTRY_BYTES_MAX, ListComparisonMessage, OperatorKey, SIGNATURES_MAX,
+        SealedEntry, Signature,
     },
 };
 use bytes::Bytes;
@@ -15,13 +15,13 @@ use crate::{
     v1::{self, region_list::Body},
 };
 
-impl From<&ListMessage> for v1::RegionList {
-    fn from(message: &ListMessage) -> Self {
+impl From<&ListComparisonMessage> for v1::RegionList {
+    fn from(message: &ListComparisonMessage) -> Self {
         let body = match message {
-            ListMessage::Summary(checksum) => {
+            ListComparisonMessage::Summary(checksum) => {
                 Body::Summary(v1::ListSummary { checksum: *checksum })
             }
-            ListMessage::Offer { keys, is_whole } => Body::Offer(v1::ListOffer {
+            ListComparisonMessage::Offer { keys, is_whole } => Body::Offer(v1::ListOffer {
                 regions: keys
                     .iter()
                     .map(|(region, checksum)| v1::OfferedRegion {
@@ -31,13 +31,15 @@ impl From<&ListMessage> for v1::RegionList {
                     .collect(),
                 whole: *is_whole,
             }),
-            ListMessage::Want(regions) => Body::Want(v1::ListWant {
+            ListComparisonMessage::Want(regions) => Body::Want(v1::ListWant {
                 regions: regions.iter().map(ToString::to_string).collect(),
             }),
-            ListMessage::Entries { key: region, entries } => Body::Entries(v1::ListEntries {
-                region: region.to_string(),
-                entries: entries.iter().map(|signed| (&signed.sealed).into()).collect(),
-            }),
+            ListComparisonMessage::Entries { key: region, entries } => {
+                Body::Entries(v1::ListEntries {
+                    region: region.to_string(),
+                    entries: entries.iter().map(|signed| (&signed.sealed).into()).collect(),
+                })
+            }
         };
         Self { body: Some(body) }
     }
@@ -49,16 +51,16 @@ impl TryFrom<v1::RegionList> for ControlIn {
     fn try_from(message: v1::RegionList) -> Result<Self, FieldError> {
         let message = match message.body {
             None => return Ok(Self::Unknown),
-            Some(Body::Summary(summary)) => ListMessage::Summary(summary.checksum),
+            Some(Body::Summary(summary)) => ListComparisonMessage::Summary(summary.checksum),
             Some(Body::Offer(offer)) => {
                 let read = |offered: v1::OfferedRegion| {
                     Ok((name("offer.regions.region", &offered.region)?, offered.checksum))
                 };
                 let keys = each("offer.regions", offer.regions, OFFERED_MAX, read)?;
-                ListMessage::Offer { keys, is_whole: offer.whole }
+                ListComparisonMessage::Offer { keys, is_whole: offer.whole }
             }
             Some(Body::Want(want)) => {
-                ListMessage::Want(names("want.regions", &want.regions, WANTED_MAX)?)
+                ListComparisonMessage::Want(names("want.regions", &want.regions, WANTED_MAX)?)
             }
             Some(Body::Entries(v1::ListEntries { region, entries })) => {
                 let sealed = each("entries.entries", entries, ENTRIES_MAX, TryInto::try_into)?;

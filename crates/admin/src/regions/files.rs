@@ -81,7 +81,7 @@ impl ListFile {
     /// Returns the file with all entries and the signers of a list.
     pub fn of(list: &RegionList) -> Self {
         Self {
-            fabric: list.fabric().clone(),
+            fabric: list.fabric_name().clone(),
             signers: list.signers().to_vec(),
             entries: list.entries().cloned().collect(),
             base: Vec::new(),

@@ -96,7 +96,7 @@ pub fn document(list: &RegionList, refused: &BTreeSet<RegionId>) -> Document {
         regions: group.regions.clone(),
     });
     Document {
-        fabric: list.fabric().clone(),
+        fabric: list.fabric_name().clone(),
         signers: signers.collect(),
         regions: list.statuses().map(listed).collect(),
     }

@@ -18,7 +18,7 @@ use crate::{
         order::OrdersMessage,
         probe::Probe,
         question::{Answer, Question},
-        regions::ListMessage,
+        regions::ListComparisonMessage,
         spokes::SpokeNotice,
     },
 };
@@ -90,7 +90,7 @@ pub enum Control {
     /// The answer to [`Control::Arrived`]. The next report on the link follows only after it.
     ArrivedAck,
     /// A part of the exchange of the list of regions.
-    List(ListMessage),
+    List(ListComparisonMessage),
     /// A part of the exchange of orders.
     Orders(OrdersMessage),
     /// Receipts, a count, a question, a roll call or one of their answers, signed because a third region

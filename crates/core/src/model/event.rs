@@ -30,7 +30,7 @@ use crate::{
         order::{OrderEntry, OrderGiven},
         policy::{CallerProof, Policy},
         question::QuestionKey,
-        regions::{DisputedEntries, SignedEntry, Source},
+        regions::{SignedEntry, Source, UnverifiedEntriesBySibling},
     },
 };
 
@@ -269,7 +269,7 @@ pub enum Event {
     /// ends the disputes.
     DisputesReplaced {
         /// The entries, by sibling.
-        entries: DisputedEntries,
+        entries: UnverifiedEntriesBySibling,
     },
     /// Entries for the list of regions, from the state directory or from an operator.
     Listed {

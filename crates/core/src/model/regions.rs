@@ -51,7 +51,7 @@ pub use self::{
     draft::{Change, DraftError},
     entry::{Content, Description, Entry, ListedGateway, Revoked, SealedEntry, SignedEntry},
     hex::{Digest, HexError, OperatorKey, Signature},
-    list::{EntryRefusal, Merged, RegionList, Source},
+    list::{EntryRefusal, MergeOutcome, RegionList, Source},
     record::{RegionState, RegionStatus},
     room::Room,
     signers::{ListSettings, Signers, Unlisted},
@@ -74,10 +74,10 @@ pub const ENTRIES_MAX: usize = 1024;
 
 /// A message by which two gateways compare their lists. All entries of a region travel together, so
 /// that an admission never arrives without the removals and revocations that restrict it.
-pub type ListMessage = ComparisonMessage<RegionId, Arc<SignedEntry>>;
+pub type ListComparisonMessage = ComparisonMessage<RegionId, Arc<SignedEntry>>;
 
 /// The removals and revocations that a gateway cannot verify, by the sibling that has sent them.
-pub type DisputedEntries = BTreeMap<GatewayId, Vec<Arc<SignedEntry>>>;
+pub type UnverifiedEntriesBySibling = BTreeMap<GatewayId, Vec<Arc<SignedEntry>>>;
 
 /// The reason why the list keeps a gateway from carrying any messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -97,8 +97,9 @@ pub enum Exclusion {
 /// region. A single change to an existing list cannot, because the gateway would lack the earlier
 /// removals.
 #[must_use]
-pub fn is_whole_list(entries: &[Arc<SignedEntry>], region: &RegionId) -> bool {
-    let mut ours = entries.iter().filter(|it| it.is_admission() && it.entry.region == *region);
+pub fn can_serve_as_first_list(entries: &[Arc<SignedEntry>], region: &RegionId) -> bool {
+    let mut ours =
+        entries.iter().filter(|signed| signed.is_admission() && signed.entry.region == *region);
     ours.any(|signed| entries.len() > 1 || signed.entry.replaces.is_empty())
 }
 

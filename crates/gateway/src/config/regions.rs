@@ -41,12 +41,12 @@ pub(super) fn read(root: &Table<'_>, uris: &UriRules, core: &mut Core) -> Option
         table.warn("list", format_args!("has admissions that do not count: {refusal}"));
     }
     for name in refuse.iter().filter(|name| list.status(name).is_none()) {
-        if let Some(twin) = list.twin_of(name) {
+        if let Some(twin) = list.region_differing_only_in_case(name) {
             table.warn("refuse", format_args!("{name} refuses nothing: the list has {twin}"));
         }
     }
     for region in list.regions().filter(|region| !uris.regions.contains(region.as_str())) {
-        let member = list.member(region);
+        let member = list.member_description(region);
         if let Some(warning) = member.and_then(|member| mixed_names_warning(region, member)) {
             table.warn("list", warning);
         }

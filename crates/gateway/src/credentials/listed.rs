@@ -44,7 +44,11 @@ impl ListedTrust {
         let mut before = std::mem::take(&mut self.regions);
         for name in list.regions().chain(refused.iter().copied()).collect::<BTreeSet<_>>() {
             let is_removed = list.is_removed(name) || refused.contains(name);
-            let description = if is_removed { list.description(name) } else { list.member(name) };
+            let description = if is_removed {
+                list.latest_description(name)
+            } else {
+                list.member_description(name)
+            };
             let known = before.remove(name).filter(|it| it.description.as_ref() == description);
             let mut region = known.unwrap_or_else(|| Region::parse(description));
             // The gateways of a removed region keep their links with each other.
@@ -55,11 +59,12 @@ impl ListedTrust {
                 None if has_lapsed(list, name, config) => Standing::Member,
                 None => Standing::Configured,
             };
-            region.gateways.denied = denied(&list.revoked(name));
+            region.gateways.denied = denied(&list.all_revoked(name));
             if description.is_none() {
                 // The CAs of a lapsed region must not become free to issue for unlisted ones.
-                let cas =
-                    list.description(name).and_then(|it| bundle(&(it.ca.clone() + &it.issuers)));
+                let cas = list
+                    .latest_description(name)
+                    .and_then(|it| bundle(&(it.ca.clone() + &it.issuers)));
                 let cas = cas.iter().flat_map(|cas| cas.authorities());
                 region.gateways.former_cas = cas.map(|ca| ca.fingerprint).collect();
             }

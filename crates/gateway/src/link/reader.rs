@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::regions::{self, ListMessage, SealedEntry, SignedEntry};
+use antiphon_admin::regions::{self, ListComparisonMessage, SealedEntry, SignedEntry};
 use antiphon_core::{Advert, Connection, Control, LinkFact, LinkId, OrdersMessage};
 use antiphon_proto::{
     ControlIn, decode_sequenced,
@@ -129,7 +129,8 @@ impl Reader<'_> {
             ControlIn::Entries { region, sealed } => {
                 let verify = move || sealed.into_iter().filter_map(verify_entry).collect();
                 let Some(entries) = self.on_thread(verify).await else { return };
-                let message = Control::List(ListMessage::Entries { key: region, entries });
+                let message =
+                    Control::List(ListComparisonMessage::Entries { key: region, entries });
                 LinkEvent::Fact(LinkFact::FromPeer { link, message })
             }
             ControlIn::Orders { key, mut entries } => {

@@ -111,7 +111,7 @@ impl Shell {
         self.list.stored.set(Some(list.entries().map(|it| it.sealed.clone()).collect()));
         self.store_disputes();
         // A further signature changes nothing that is in force.
-        if self.list.applied != Some(list.digest()) {
+        if self.list.applied != Some(list.checksum_of_active_entries()) {
             self.derive_trust();
             let configured = self.trust_users.configured.clone();
             self.replace_trust(configured, self.notary.names(), TrustChange::Operator);
@@ -166,7 +166,7 @@ impl Shell {
     pub(super) fn derive_trust(&mut self) {
         let list = self.core.region_list();
         self.list.trust.update(list, &self.config);
-        self.list.applied = self.core.has_region_list().then(|| list.digest());
+        self.list.applied = self.core.has_region_list().then(|| list.checksum_of_active_entries());
         self.list.refused = None;
         self.verifiers.vouch_for_listed(self.listed_callers());
     }

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::regions::{ListMessage, OperatorKey, SealedEntry, Signature};
+use antiphon_core::regions::{ListComparisonMessage, OperatorKey, SealedEntry, Signature};
 use antiphon_core::{
     Accept, Ack, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Answer, AnswerPart,
     ArrivedRequest, Beacon, Body, Contact, Control, CountBody, CountMessage, CountQuery,
@@ -320,12 +320,12 @@ fn controls() -> Vec<(&'static str, Control)> {
         ("control-count-report", count(count_report(None))),
         ("control-count-report-tally", count(count_report(Some(tally)))),
         ("control-arrived-ack", Control::ArrivedAck),
-        ("control-list-summary", Control::List(ListMessage::Summary(Some(7)))),
+        ("control-list-summary", Control::List(ListComparisonMessage::Summary(Some(7)))),
         (
             "control-list-offer",
-            Control::List(ListMessage::Offer { keys: vec![(ap(), 7)], is_whole: true }),
+            Control::List(ListComparisonMessage::Offer { keys: vec![(ap(), 7)], is_whole: true }),
         ),
-        ("control-list-want", Control::List(ListMessage::Want(vec![ap()]))),
+        ("control-list-want", Control::List(ListComparisonMessage::Want(vec![ap()]))),
         ("control-orders-summary", Control::Orders(OrdersMessage::Summary(Some(7)))),
         (
             "control-orders-offer",

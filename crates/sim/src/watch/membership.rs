@@ -101,7 +101,7 @@ impl World {
         let lists: Vec<_> = lists.filter(|(slot, _)| is_served(*slot)).collect();
         let admits = |list: &RegionList, slot: Slot| {
             let config = self.config(slot);
-            list.member(&config.region).is_some()
+            list.member_description(&config.region).is_some()
                 && !is_revoked(list, &config.region, &config.gateway)
         };
         let mut pairs = lists.iter().flat_map(|a| lists.iter().map(move |b| (a, b)));
@@ -110,7 +110,7 @@ impl World {
                 && admits(ours, *b)
                 && admits(theirs, *a)
                 && self.network().passes(*a, *b)
-                && ours.digest() != theirs.digest()
+                && ours.checksum_of_active_entries() != theirs.checksum_of_active_entries()
         });
         if let Some(((a, _), (b, _))) = differing {
             let what = format!("{} and {} have different lists", self.name(*a), self.name(*b));
@@ -140,7 +140,7 @@ impl World {
 }
 
 fn is_revoked(list: &RegionList, region: &RegionId, gateway: &GatewayId) -> bool {
-    list.revoked(region).gateways.contains(gateway)
+    list.all_revoked(region).gateways.contains(gateway)
 }
 
 /// Describes how a list has lost the effect of an entry that it once had. Only a later entry may end

@@ -6,8 +6,8 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use antiphon_core::{
     Connection, Control, Event, LinkFact, RegionId,
     regions::{
-        Change, Description, Digest, Entry, ListMessage, ListSettings, ListedGateway, OperatorKey,
-        RegionList, Revoked, SealedEntry, Signature, SignedEntry, Signers, Source,
+        Change, Description, Digest, Entry, ListComparisonMessage, ListSettings, ListedGateway,
+        OperatorKey, RegionList, Revoked, SealedEntry, Signature, SignedEntry, Signers, Source,
     },
 };
 
@@ -58,7 +58,8 @@ impl World {
                 let entries = self.forgeries(&region);
                 for link in self.links.of(slot) {
                     let (region, entries) = (region.clone(), entries.clone());
-                    let message = Control::List(ListMessage::Entries { key: region, entries });
+                    let message =
+                        Control::List(ListComparisonMessage::Entries { key: region, entries });
                     let event = Box::new(Event::Link(LinkFact::FromPeer { link, message }));
                     self.put(slot, link, Connection::Control, LinkMessage::Event(event));
                 }
@@ -77,7 +78,7 @@ impl World {
         let config = &self.process(slot).config;
         config.regions.is_some()
             && config.region != *region
-            && self.region_list(slot).is_some_and(|list| list.description(region).is_none())
+            && self.region_list(slot).is_some_and(|list| list.latest_description(region).is_none())
     }
 
     /// Removes from an event what the driver would reject, and what a forging region ignores.
@@ -85,7 +86,7 @@ impl World {
         let Event::Link(LinkFact::FromPeer { message, .. }) = event else { return };
         if let Control::Adverts { adverts, .. } = message {
             adverts.retain(|advert| !self.lacks_ca_of(slot, &advert.draft.region));
-        } else if let Control::List(ListMessage::Entries { entries, .. }) = message
+        } else if let Control::List(ListComparisonMessage::Entries { entries, .. }) = message
             && self.forges(slot)
         {
             entries.retain(|signed| signed.is_admission());
@@ -134,8 +135,11 @@ impl World {
         let replaced: BTreeSet<_> =
             entries.iter().flat_map(|it| it.entry.replaces.clone()).collect();
         entries.retain(|signed| replaced.contains(&signed.id));
-        let change =
-            if all.member(region).is_some() { ListChange::Remove } else { ListChange::Add };
+        let change = if all.member_description(region).is_some() {
+            ListChange::Remove
+        } else {
+            ListChange::Add
+        };
         let invented = self.draft(&all, region, &change);
         entries.extend(invented.map(|entry| self.sign_entry(entry, FORGER)));
         entries

@@ -166,7 +166,7 @@ fn require_no_less_trust(
     after: &RegionList,
 ) -> Result<(), Failure> {
     let is_narrowed = |region: &&RegionId| {
-        let both = before.member(region).zip(after.member(region));
+        let both = before.member_description(region).zip(after.member_description(region));
         both.is_some_and(|both| drops_ca(both) || drops_name(both))
     };
     let Some(region) = before.regions().find(is_narrowed) else { return Ok(()) };
@@ -183,10 +183,11 @@ fn require_way_back(
     before: &RegionList,
     after: &RegionList,
 ) -> Result<(), Failure> {
-    let both = |region: &RegionId| before.member(region).zip(after.member(region));
+    let both =
+        |region: &RegionId| before.member_description(region).zip(after.member_description(region));
     let hubs = core.regions.iter().filter(|it| it.ours || (core.spokes.is_empty() && !it.spoke));
     let hubs = hubs.filter(|hub| both(&hub.region).is_some_and(drops_ca));
-    let changed = hubs.filter_map(|hub| Some(before.decider(&hub.region)?.entry.made)).max();
+    let changed = hubs.filter_map(|hub| Some(before.deciding_entry(&hub.region)?.entry.made)).max();
     let sites = core.regions.iter().filter(|view| view.is_away()).filter(|view| {
         both(&view.region).is_some_and(|both| drops_ca(both) || drops_name(both))
             || view.absence.map(|absence| absence.since.as_secs()) <= changed
@@ -232,7 +233,7 @@ fn require_bystander(core: &Snapshot, after: &RegionList) -> Result<(), Failure>
     let Snapshot { gateway, region, .. } = core;
     let advice = if after.is_removed(region) {
         "a gateway of another region"
-    } else if after.revoked(region).gateways.contains(gateway) {
+    } else if after.all_revoked(region).gateways.contains(gateway) {
         "another gateway"
     } else {
         return Ok(());
@@ -283,9 +284,9 @@ fn show_conflicts(list: &RegionList, change: &ListFile, regions: &BTreeSet<Regio
         }
     }
     let counts = |SignedEntry { id, entry, .. }: &SignedEntry| {
-        list.decider(&entry.region)
+        list.deciding_entry(&entry.region)
             .into_iter()
-            .chain(list.restrictions(&entry.region))
+            .chain(list.active_removals_and_revocations(&entry.region))
             .any(|it| it.id == *id)
     };
     if exit == Exit::Good && !change.entries.is_empty() && !change.entries.iter().any(counts) {

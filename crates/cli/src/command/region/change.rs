@@ -97,8 +97,9 @@ pub(super) fn add(args: &AddArgs) -> Result<Exit, Failure> {
     let request = files::read_request(&args.request)?;
     files::compare(&args.request, &request.fingerprint(), args.fingerprint.as_deref())?;
     let changed = args.change.make(&request.region, Purpose::Build, |list| {
-        if *list.fabric() != request.fabric {
-            let reason = format!("is for fabric {}, expected {}", request.fabric, list.fabric());
+        if *list.fabric_name() != request.fabric {
+            let reason =
+                format!("is for fabric {}, expected {}", request.fabric, list.fabric_name());
             return Err(invalid(&args.request, reason));
         }
         neighbours::fit(list, &request.region, request.description.clone()).map(Change::Add)
@@ -125,7 +126,7 @@ pub(super) fn update(args: &UpdateArgs) -> Result<Exit, Failure> {
             }
         }
         let mut request =
-            Request { fabric: list.fabric().clone(), region: region.clone(), description };
+            Request { fabric: list.fabric_name().clone(), region: region.clone(), description };
         args.facts.apply(&mut request)?;
         neighbours::fit(list, region, request.description).map(Change::Update)
     })?;
@@ -137,8 +138,9 @@ pub(super) fn remove(args: &RemoveArgs) -> Result<Exit, Failure> {
         if !args.unlisted && !list.is_removed(&args.region) {
             described(list, &args.region).map_err(advise_unlisted)?;
         }
-        let shared =
-            list.description(&args.region).map(|it| neighbours::shared_cas(list, &args.region, it));
+        let shared = list
+            .latest_description(&args.region)
+            .map(|it| neighbours::shared_cas(list, &args.region, it));
         let sharing: BTreeSet<_> =
             shared.into_iter().flatten().flat_map(|(_, others)| others).collect();
         if !sharing.is_empty() {
@@ -162,7 +164,7 @@ pub(super) fn described<'a>(
     list: &'a RegionList,
     region: &RegionId,
 ) -> Result<&'a Description, Failure> {
-    list.description(region).ok_or_else(|| unknown_region(list, region))
+    list.latest_description(region).ok_or_else(|| unknown_region(list, region))
 }
 
 pub(super) fn unknown_region(list: &RegionList, region: &RegionId) -> Failure {
@@ -220,8 +222,11 @@ fn require_room(list: &RegionList, entries: &[SignedEntry]) -> Result<(), Failur
 fn base_of(list: &RegionList, entries: &[SignedEntry]) -> Vec<SignedEntry> {
     let mut base = Vec::new();
     for SignedEntry { entry, .. } in entries.iter().filter(|signed| !signed.is_revocation()) {
-        base.extend(list.decider(&entry.region).filter(|signed| signed.is_admission()));
-        base.extend(list.restrictions(&entry.region).filter(|it| entry.lifts.contains(&it.id)));
+        base.extend(list.deciding_entry(&entry.region).filter(|signed| signed.is_admission()));
+        base.extend(
+            list.active_removals_and_revocations(&entry.region)
+                .filter(|it| entry.lifts.contains(&it.id)),
+        );
     }
     base.into_iter().cloned().collect()
 }

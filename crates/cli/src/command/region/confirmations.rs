@@ -60,7 +60,7 @@ pub(super) fn targets(
         earlier.clone().into_iter().chain(known).collect();
     all.retain(|gateway, region| {
         let is_delisted = earlier.contains_key(gateway) && !later.contains_key(gateway);
-        let is_revoked = after.revoked(region).gateways.contains(*gateway);
+        let is_revoked = after.all_revoked(region).gateways.contains(*gateway);
         !(is_delisted || is_revoked || after.is_removed(region) || refused.contains(*region))
     });
     all.insert(&report.core.gateway, &report.core.region);
@@ -74,7 +74,7 @@ pub(super) fn targets(
 /// Returns the gateways of members, and of regions that have lapsed.
 fn listed(list: &RegionList) -> BTreeMap<&GatewayId, &RegionId> {
     let regions = list.regions().filter(|region| !list.is_removed(region));
-    let members = regions.filter_map(|region| Some((region, list.description(region)?)));
+    let members = regions.filter_map(|region| Some((region, list.latest_description(region)?)));
     members.flat_map(|(region, it)| it.gateways.keys().map(move |id| (id, region))).collect()
 }
 

@@ -36,7 +36,8 @@ pub(super) fn show(file: &Path, text: &[u8]) {
 
 /// Returns true if one of the entries is new to the list, and comes from a CRL.
 pub(super) fn is_among(entries: &[SignedEntry], list: &RegionList) -> bool {
-    let new = entries.iter().filter(|signed| !signed.is_merger() && !list.knows(signed));
+    let new =
+        entries.iter().filter(|signed| !signed.is_merger() && !list.has_entry_or_successor(signed));
     new.filter_map(|signed| signed.entry.content.revoked())
         .any(|revoked| !revoked.serials.is_empty())
 }

@@ -42,9 +42,9 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     let folder = std::path::absolute(&args.folder)?;
     let mut settings = Settings::default();
     for region in list.regions() {
-        let member = list.member(region).filter(|_| !loaded.refused.contains(region));
+        let member = list.member_description(region).filter(|_| !loaded.refused.contains(region));
         if let Some(description) = member {
-            settings.add(&folder, region, description, &list.revoked(region))?;
+            settings.add(&folder, region, description, &list.all_revoked(region))?;
         }
         losses(&list, region, member)
             .iter()
@@ -64,7 +64,7 @@ fn losses(list: &RegionList, region: &RegionId, member: Option<&Description>) ->
     let patterns = description.host_names().filter(|name| name.contains('*'));
     let mut losses: Vec<_> =
         patterns.map(|name| format!("{name}: add each such host of {region} to names")).collect();
-    if !list.revoked(region).is_empty() {
+    if !list.all_revoked(region).is_empty() {
         losses.push(format!(
             "the revocations of {region} need a CRL in [link] tls.crl and in [[vouch.callers]]"
         ));

@@ -45,11 +45,11 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     let mut list = RegionList::new(first.fabric.clone(), signers.clone());
     let mut entries = Vec::new();
     for Request { fabric, region, description } in requests {
-        if fabric != *list.fabric() {
-            let expected = list.fabric();
+        if fabric != *list.fabric_name() {
+            let expected = list.fabric_name();
             return Err(Failure::usage(anyhow!("{region} is for fabric {fabric}, not {expected}")));
         }
-        if list.description(&region).is_some() {
+        if list.latest_description(&region).is_some() {
             return Err(Failure::usage(anyhow!("two requests are for region {region}")));
         }
         let description = neighbours::fit(&list, &region, description)?;
@@ -58,7 +58,7 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
         entries.push(signed);
     }
     keys.sign(entries.iter_mut().collect(), &[], &signers)?;
-    let file = ListFile { fabric: list.fabric().clone(), signers, entries, base: Vec::new() };
+    let file = ListFile { fabric: list.fabric_name().clone(), signers, entries, base: Vec::new() };
     Known::of(&file.fabric, args.admin.lab()).begin(&file.signers);
     files::print_list(&file)?;
     if let Some(reason) = file.entries.iter().find_map(|it| keys::refusal(&file.signers, it)) {

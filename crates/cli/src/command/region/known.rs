@@ -119,8 +119,9 @@ impl Known {
         let list = file.list();
         let mut needs_record = false;
         for region in list.regions() {
-            let admission = list.decider(region).filter(|signed| signed.is_admission());
-            let in_force = admission.into_iter().chain(list.restrictions(region));
+            let admission = list.deciding_entry(region).filter(|signed| signed.is_admission());
+            let in_force =
+                admission.into_iter().chain(list.active_removals_and_revocations(region));
             for signed in in_force.filter(|it| keys::refusal(&file.signers, it).is_some()) {
                 doubts.check_entry(signed, &known, purpose)?;
                 // Only the record shows that its key was ours, until it is signed again.

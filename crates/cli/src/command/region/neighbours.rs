@@ -22,12 +22,13 @@ pub(super) fn fit(
     region: &RegionId,
     mut description: Description,
 ) -> Result<Description, Failure> {
-    let is_listed = list.description(region).is_some();
-    if let Some(twin) = list.twin_of(region).filter(|_| !is_listed) {
+    let is_listed = list.latest_description(region).is_some();
+    if let Some(twin) = list.region_differing_only_in_case(region).filter(|_| !is_listed) {
         return Err(Failure::usage(anyhow!("{region} differs from region {twin} only in case")));
     }
     let none = Description::default();
-    let before = list.description(region).filter(|_| !list.is_removed(region)).unwrap_or(&none);
+    let before =
+        list.latest_description(region).filter(|_| !list.is_removed(region)).unwrap_or(&none);
     require_own_hosts(list, region, &(&hosts(&description) - &hosts(before)))?;
     let new = description.gateways.keys().filter(|name| !before.gateways.contains_key(*name));
     for name in new.cloned().collect::<Vec<_>>() {
@@ -40,7 +41,8 @@ pub(super) fn fit(
             human::list(others)
         ));
     }
-    description.former_cas = former_cas(list.description(region).unwrap_or(&none), &description);
+    description.former_cas =
+        former_cas(list.latest_description(region).unwrap_or(&none), &description);
     Ok(description)
 }
 
@@ -76,7 +78,7 @@ pub(super) fn others<'a>(
     region: &'a RegionId,
 ) -> impl Iterator<Item = (&'a RegionId, &'a Description)> {
     let others = list.regions().filter(move |other| *other != region && !list.is_removed(other));
-    others.filter_map(|other| Some((other, list.description(other)?)))
+    others.filter_map(|other| Some((other, list.latest_description(other)?)))
 }
 
 /// Returns the DNS names of a region's gateways in lower case, without patterns.

@@ -117,13 +117,13 @@ impl Args {
             found => found.unwrap_or(&none),
         };
         let certificates = self.certificates(description)?;
-        let mut own = self.of_gateways(description, &list.revoked(&self.region))?;
-        own.extend(unknown(certificates.iter(), list.revoked(&self.region)));
+        let mut own = self.of_gateways(description, &list.all_revoked(&self.region))?;
+        own.extend(unknown(certificates.iter(), list.all_revoked(&self.region)));
         let mut all = vec![(&self.region, own)];
         let mut open = Vec::new();
         for (other, theirs) in neighbours::others(list, &self.region) {
             let trusted = certificates.iter().filter(|it| it.is_trusted_by(theirs));
-            let new = unknown(trusted.clone(), list.revoked(other));
+            let new = unknown(trusted.clone(), list.all_revoked(other));
             if self.all_regions && !new.is_empty() {
                 trusted.into_iter().try_for_each(|it| require_effect(it, other, theirs))?;
                 all.push((other, new));
@@ -220,14 +220,14 @@ fn make_room(
     new: &[SignedEntry],
     results: &mut Vec<String>,
 ) -> Result<Vec<SignedEntry>, Failure> {
-    let mergers = list.mergers_for(region, new);
+    let mergers = list.mergers_to_make_room_for(region, new);
     let merged: usize = mergers.iter().map(|merger| merger.merges.len()).sum();
     if merged > 0 {
         results.push(format!(
             "{region}: {merged} earlier revocations are merged to make room, and stay in force"
         ));
     }
-    let lasting = list.room(region).merged;
+    let lasting = list.revocation_space_usage(region).merged;
     if lasting >= Room::SHORT {
         results.push(format!(
             "{region}: revocations use {lasting} % of their room even when merged: see \
@@ -286,7 +286,7 @@ pub(super) fn reinstate(args: &ReinstateArgs) -> Result<Exit, Failure> {
 
 /// Returns the one revocation whose id begins with `typed`.
 fn revocation(list: &RegionList, region: &RegionId, typed: &str) -> Result<Digest, Failure> {
-    let ids = list.revocations(region).map(|signed| signed.id);
+    let ids = list.active_revocations(region).map(|signed| signed.id);
     let found: Vec<Digest> = ids.filter(|id| id.to_string().starts_with(typed)).collect();
     match found.as_slice() {
         [id] if typed.len() >= ID_DIGITS_MIN => Ok(*id),

@@ -49,7 +49,9 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     // A list also keeps entries that have no effect, such as those of a withdrawn key. A signature
     // would put them in force, although `region list` has never shown them.
     let list = file.list();
-    let in_force = |region| list.decider(region).into_iter().chain(list.restrictions(region));
+    let in_force = |region| {
+        list.deciding_entry(region).into_iter().chain(list.active_removals_and_revocations(region))
+    };
     let shown: BTreeSet<_> = list.regions().flat_map(in_force).map(|signed| signed.id).collect();
     let ListFile { signers, entries, base, .. } = &mut file;
     let is_wanted = |signed: &&mut SignedEntry| {

@@ -156,7 +156,8 @@ impl Plan<'_> {
     }
 
     fn find_siblings(&mut self, list: &RegionList, region: &RegionId) {
-        let gateways = list.member(region).into_iter().flat_map(|region| &region.gateways);
+        let gateways =
+            list.member_description(region).into_iter().flat_map(|region| &region.gateways);
         let others = gateways.filter(|(name, _)| !self.has_text(&["gateway"], name.as_str()));
         self.siblings = others.filter_map(|(_, listed)| listed.address.clone()).collect();
     }

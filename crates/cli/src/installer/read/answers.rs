@@ -112,7 +112,7 @@ impl Answers {
         }
         if let Some(join) = &join {
             prompt.note = format!(" ({} lists no host of the certificate)", join.file.display());
-            presented.fabric.get_or_insert_with(|| join.list.fabric().clone());
+            presented.fabric.get_or_insert_with(|| join.list.fabric_name().clone());
             if let Some((region, gateway)) = join.find(&presented) {
                 (presented.region, presented.gateway) = (Some(region), Some(gateway));
             }

@@ -41,7 +41,7 @@ impl Join {
     pub(crate) fn find(&self, holder: &Holder) -> Option<(RegionId, GatewayId)> {
         let is_held = |host: &String| holder.names.iter().any(|it| it.eq_ignore_ascii_case(host));
         self.list.regions().find_map(|region| {
-            let mut gateways = self.list.member(region)?.gateways.iter();
+            let mut gateways = self.list.member_description(region)?.gateways.iter();
             let (gateway, _) = gateways.find(|(_, it)| it.host.as_ref().is_some_and(is_held))?;
             Some((region.clone(), gateway.clone()))
         })
@@ -49,7 +49,8 @@ impl Join {
 
     /// Returns the addresses of a hub's gateways.
     pub(crate) fn addresses(&self, hub: &RegionId) -> Result<Vec<Endpoint>, Failure> {
-        let gateways = self.list.member(hub).into_iter().flat_map(|it| it.gateways.values());
+        let gateways =
+            self.list.member_description(hub).into_iter().flat_map(|it| it.gateways.values());
         let addresses: Vec<_> = gateways.filter_map(|it| it.address.clone()).collect();
         if addresses.is_empty() {
             let file = self.file.display();
@@ -66,7 +67,7 @@ impl Join {
         certificate: &Path,
     ) -> Result<Option<&ListedGateway>, Failure> {
         let refused = |reason: String| Failure::usage(anyhow!("{}: {reason}", self.file.display()));
-        let Some(description) = self.list.member(region) else {
+        let Some(description) = self.list.member_description(region) else {
             return Err(refused(format!(
                 "region {region} is not a member: see antiphon region list --list FILE"
             )));
@@ -74,7 +75,7 @@ impl Join {
         if !files::is_issued_by(certificate, &description.ca)? {
             return Err(refused(format!("no CA of {region} has issued {}", certificate.display())));
         }
-        let revoked = denied(&self.list.revoked(region));
+        let revoked = denied(&self.list.all_revoked(region));
         if revoked.gateways.contains(gateway.as_str()) {
             return Err(refused(format!("the gateway {gateway} is revoked")));
         }

@@ -70,7 +70,7 @@ fn forged_entry_is_neither_exported_nor_built_on() {
         let desk = Desk::with_list();
         desk.edit("acme.regions", |file| {
             let (list, us) = (file.list(), "us".parse().unwrap());
-            let update = Change::Update(list.member(&us).unwrap().clone());
+            let update = Change::Update(list.member_description(&us).unwrap().clone());
             let change = if removes { Change::Remove } else { update };
             let mut forged =
                 regions::seal(list.draft(&us, change, Default::default()).unwrap()).unwrap();

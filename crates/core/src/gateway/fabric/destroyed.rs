@@ -20,7 +20,7 @@ impl Gateway {
             self.adverts.database().region_of(gateway),
             peer.map(|peer| peer.region()),
         ];
-        let listed = self.region_list().member(region);
+        let listed = self.region_list().member_description(region);
         if known_regions.into_iter().flatten().any(|known| known != region) {
             Err("the gateway belongs to another region")
         } else if listed.is_some_and(|listed| listed.gateways.contains_key(gateway)) {

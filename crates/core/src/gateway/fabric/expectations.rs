@@ -41,7 +41,7 @@ impl Expectations<'_> {
 
     /// Returns true if the list admits another region, and this gateway is meant to reach it.
     pub(crate) fn is_listed(&self, region: &RegionId) -> bool {
-        self.rules.region_list().member(region).is_some() && self.is_wanted(region)
+        self.rules.region_list().member_description(region).is_some() && self.is_wanted(region)
     }
 
     pub(crate) fn is_wanted(&self, region: &RegionId) -> bool {
@@ -73,7 +73,7 @@ impl Expectations<'_> {
         let is_linked =
             self.view.peers.values().any(|it| it.region() == region && it.link().is_some());
         let known = self.view.adverts.roster().get(region);
-        if self.rules.region_list().member(region).is_some() {
+        if self.rules.region_list().member_description(region).is_some() {
             Err("the list has this region: use antiphon region remove")
         } else if region == self.view.region()
             || is_linked
@@ -167,7 +167,7 @@ impl Expectations<'_> {
         let Some(peer) = self.view.peers.get(gateway) else {
             return SpokeConduct::Unknown;
         };
-        let listed = self.rules.region_list().member(peer.region());
+        let listed = self.rules.region_list().member_description(peer.region());
         let listed = listed.and_then(|region| region.gateways.get(gateway));
         let has_address = listed.is_some_and(|listed| listed.address.is_some())
             || self.members.dialer().answered_seeds().any(|seed| seed == gateway);

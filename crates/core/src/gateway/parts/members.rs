@@ -132,7 +132,7 @@ impl Members {
     /// them.
     pub(crate) fn forget_unlisted(&mut self, list: &RegionList) {
         let is_unlisted = |(name, known): &(&GatewayId, &Known)| {
-            let listed = list.member(&known.member.region);
+            let listed = list.member_description(&known.member.region);
             !known.is_seen() && listed.is_some_and(|region| !region.gateways.contains_key(*name))
         };
         let unlisted = self.iter().filter(is_unlisted).map(|(name, _)| name.clone());
@@ -341,7 +341,9 @@ fn leaves(member: &Member) -> bool {
 fn listed_members(list: &RegionList) -> Vec<Member> {
     let mut members = Vec::new();
     for region in list.regions() {
-        for (gateway, listed) in list.member(region).into_iter().flat_map(|it| &it.gateways) {
+        for (gateway, listed) in
+            list.member_description(region).into_iter().flat_map(|it| &it.gateways)
+        {
             members.extend(listed.address.clone().map(|endpoint| Member {
                 gateway: gateway.clone(),
                 region: region.clone(),

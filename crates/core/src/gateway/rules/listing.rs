@@ -10,7 +10,8 @@ use crate::{
         view,
     },
     regions::{
-        EntryRefusal, Exclusion, ListMessage, RegionList, SignedEntry, Source, is_whole_list,
+        EntryRefusal, Exclusion, ListComparisonMessage, RegionList, SignedEntry, Source,
+        can_serve_as_first_list,
     },
 };
 
@@ -37,7 +38,10 @@ impl Gateway {
     #[must_use]
     pub fn unlisted_regions(&self) -> BTreeSet<RegionId> {
         let linked = self.peers.values().map(|peer| peer.region());
-        linked.filter(|region| self.region_list().description(region).is_none()).cloned().collect()
+        linked
+            .filter(|region| self.region_list().latest_description(region).is_none())
+            .cloned()
+            .collect()
     }
 
     /// Returns true if the list has this address for a gateway that is revoked or removed.
@@ -54,7 +58,7 @@ impl Gateway {
 
     /// Handles entries from the state directory, or from an operator.
     pub(crate) fn on_entries_given(&mut self, entries: Vec<Arc<SignedEntry>>, source: Source) {
-        let is_whole = is_whole_list(&entries, &self.me.region);
+        let is_whole = can_serve_as_first_list(&entries, &self.me.region);
         let is_accepted = self.merge_entries(entries, source, None).is_none();
         if source != Source::Untrusted || (is_whole && is_accepted) {
             self.complete_list();
@@ -159,7 +163,7 @@ impl Gateway {
         self.rules.review_disputes(view!(self), &mut self.actions);
     }
 
-    pub(crate) fn on_list_message(&mut self, link: LinkId, message: ListMessage) {
+    pub(crate) fn on_list_message(&mut self, link: LinkId, message: ListComparisonMessage) {
         let Some(peer) = self.peers.at(link).map(|peer| peer.hello().clone()) else { return };
         let is_sibling = peer.region == self.me.region;
         // The peer is remembered even if this gateway uses no list, because a reload may change that.

@@ -7,8 +7,8 @@ use crate::{
     Order, Stop,
     model::regions::tests::{ALICE, STRANGER, apply, described, draft, empty, region, signers},
     regions::{
-        Change, Description, Exclusion, ListMessage, ListSettings, ListedGateway, RegionList,
-        Revoked, SignedEntry, Source,
+        Change, Description, Exclusion, ListComparisonMessage, ListSettings, ListedGateway,
+        RegionList, Revoked, SignedEntry, Source,
     },
 };
 
@@ -22,11 +22,11 @@ fn listed() -> Bench {
     let mut bench = Bench::unlinked(using_list());
     bench.handle(Event::Listed { entries: Vec::new(), source: Source::Stored });
     bench.link("us-1", "us");
-    receive(&mut bench, ListMessage::Summary(None));
+    receive(&mut bench, ListComparisonMessage::Summary(None));
     bench
 }
 
-fn receive(bench: &mut Bench, message: ListMessage) -> Vec<Action> {
+fn receive(bench: &mut Bench, message: ListComparisonMessage) -> Vec<Action> {
     control(bench, Control::List(message))
 }
 
@@ -34,8 +34,8 @@ fn control(bench: &mut Bench, message: Control) -> Vec<Action> {
     bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }))
 }
 
-fn entries(entry: SignedEntry) -> ListMessage {
-    ListMessage::Entries { key: entry.entry.region.clone(), entries: vec![entry.into()] }
+fn entries(entry: SignedEntry) -> ListComparisonMessage {
+    ListComparisonMessage::Entries { key: entry.entry.region.clone(), entries: vec![entry.into()] }
 }
 
 fn submit(bench: &mut Bench, name: &str, change: Change) -> Vec<Action> {
@@ -47,7 +47,7 @@ fn trust_changed(bench: &mut Bench, is_revoked: bool) -> Vec<Action> {
     bench.handle(Event::TrustChanged { is_revoked, vouch_for: [].into() })
 }
 
-fn sent(actions: &[Action]) -> Vec<ListMessage> {
+fn sent(actions: &[Action]) -> Vec<ListComparisonMessage> {
     let messages = actions.iter().filter_map(|action| match action {
         Action::Link(LinkOrder::Control { message: Control::List(message), .. }) => Some(message),
         _ => None,
@@ -98,7 +98,9 @@ fn equal_lists_cost_one_message_and_nothing_while_idle() {
     let mut bench = Bench::unlinked(using_list());
     submit(&mut bench, "eu", Change::Add(described("ca")));
     let greeting = sent(&bench.greet("us-1", "us", Vec::new()));
-    let [summary @ ListMessage::Summary(Some(_))] = &*greeting else { panic!("{greeting:?}") };
+    let [summary @ ListComparisonMessage::Summary(Some(_))] = &*greeting else {
+        panic!("{greeting:?}")
+    };
     assert_eq!(sent(&receive(&mut bench, summary.clone())), []);
     assert_eq!((0..100).flat_map(|_| sent(&bench.wait(60))).count(), 0);
 }
@@ -111,7 +113,7 @@ fn peer_without_a_list_gets_no_entries_and_gateway_without_one_sends_nothing() {
     assert_eq!(sent(&submit(&mut bench, "us", Change::Add(described("ca")))), []);
     let mut plain = Bench::unlinked(config("eu", "eu-1"));
     assert_eq!(sent(&plain.greet("us-1", "us", Vec::new())), []);
-    assert_eq!(sent(&receive(&mut plain, ListMessage::Summary(Some(1)))), []);
+    assert_eq!(sent(&receive(&mut plain, ListComparisonMessage::Summary(Some(1)))), []);
 }
 
 #[test]
@@ -122,21 +124,28 @@ fn gateway_fetches_a_long_list_a_few_regions_at_a_time() {
     }
     let mut bench = listed();
     assert_eq!(fetch(&mut bench, &theirs), [16, 4]);
-    assert_eq!(bench.gateway.region_list().digest(), theirs.digest());
+    assert_eq!(
+        bench.gateway.region_list().checksum_of_active_entries(),
+        theirs.checksum_of_active_entries()
+    );
     assert_eq!(fetch(&mut bench, &theirs), [0; 0]);
 }
 
 /// Offers a whole list, and answers the requests for it. Returns the size of each request.
 fn fetch(bench: &mut Bench, list: &RegionList) -> Vec<usize> {
-    let regions = list.regions().map(|region| (region.clone(), list.checksum(region).unwrap()));
-    let offer = ListMessage::Offer { keys: regions.collect(), is_whole: true };
+    let regions =
+        list.regions().map(|region| (region.clone(), list.checksum_for_peers(region).unwrap()));
+    let offer = ListComparisonMessage::Offer { keys: regions.collect(), is_whole: true };
     let (mut pending, mut sizes) = (sent(&receive(bench, offer)), Vec::new());
     while let Some(message) = pending.pop() {
-        let ListMessage::Want(regions) = message else { continue };
+        let ListComparisonMessage::Want(regions) = message else { continue };
         sizes.push(regions.len());
         for region in regions {
-            let entries = list.shared(&region);
-            pending.extend(sent(&receive(bench, ListMessage::Entries { key: region, entries })));
+            let entries = list.entries_for_peers(&region);
+            pending.extend(sent(&receive(
+                bench,
+                ListComparisonMessage::Entries { key: region, entries },
+            )));
         }
     }
     sizes
@@ -146,7 +155,9 @@ fn fetch(bench: &mut Bench, list: &RegionList) -> Vec<usize> {
 fn removed_region_learns_of_its_removal_and_then_has_no_link() {
     let mut bench = listed();
     let actions = submit(&mut bench, "us", Change::Remove);
-    assert!(matches!(&*sent(&actions), [ListMessage::Entries { .. }]) && closes(&actions));
+    assert!(
+        matches!(&*sent(&actions), [ListComparisonMessage::Entries { .. }]) && closes(&actions)
+    );
     assert!(closes(&link_up(&mut bench, "us", "us-2")));
     bench.handle(Event::MemberSeen(testing::member("us", "us-2")));
     assert_eq!(dialled(&bench.wait(600)), [""; 0]);
@@ -266,7 +277,8 @@ fn adverts_are_requested_again_after_trust_has_changed() {
 #[test]
 fn flood_of_summaries_gets_few_offers() {
     let mut bench = listed();
-    let offers = (0..100).flat_map(|_| sent(&receive(&mut bench, ListMessage::Summary(None))));
+    let offers =
+        (0..100).flat_map(|_| sent(&receive(&mut bench, ListComparisonMessage::Summary(None))));
     assert_eq!(offers.count(), 15);
 }
 
@@ -278,7 +290,10 @@ fn configured_admission_without_enough_keys_replaces_nothing() {
     let entry = draft(bench.gateway.region_list(), "us", update, STRANGER);
     let config = Config { region_entries: Some(vec![entry.into()]), ..using_list() };
     bench.handle(Event::Reconfigured { config: Box::new(config) });
-    assert_eq!(bench.gateway.region_list().member(&region("us")), Some(&described("signed")));
+    assert_eq!(
+        bench.gateway.region_list().member_description(&region("us")),
+        Some(&described("signed"))
+    );
 }
 
 #[test]

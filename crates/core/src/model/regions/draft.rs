@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
 use super::{
     Content, Description, Digest, ENTRY_FORMAT, Entry, NAMED_MAX, RegionList, RegionState, Revoked,
     SignedEntry,
-    record::{EvaluatedRecord, RegionRecord, precedence},
+    record::{EvaluatedEntries, RegionEntries, precedence},
     signers::have_signed,
 };
 use crate::model::id::RegionId;
@@ -54,9 +54,9 @@ impl RegionList {
         change: Change,
         now: Duration,
     ) -> Result<Entry, DraftError> {
-        let empty = RegionRecord::default();
+        let empty = RegionEntries::default();
         let record = self.records.get(region).unwrap_or(&empty);
-        let evaluated = record.evaluate(&self.signers);
+        let evaluated = record.evaluate_with_signers(&self.signers);
         let (content, lifted) = content(region, change, evaluated)?;
         let mut known: Vec<_> = record.entries().filter(|it| !it.is_revocation()).collect();
         known.sort_by_key(|signed| Reverse(precedence(signed)));
@@ -75,7 +75,10 @@ impl RegionList {
             return Ok(Entry { version: highest, ..entry });
         }
         // What a withdrawn key has lifted stays in force.
-        let last = evaluated.state().1.filter(|signed| have_signed(&self.signers, signed));
+        let last = evaluated
+            .state_and_deciding_entry()
+            .1
+            .filter(|signed| have_signed(&self.signers, signed));
         let inherited = last.into_iter().flat_map(|signed| &signed.entry.lifts).copied();
         let (held, rest): (Vec<_>, Vec<_>) = inherited.partition(|id| record.contains(id));
         entry.lifts = distinct(lifted.into_iter().chain(held).chain(rest));
@@ -88,16 +91,17 @@ impl RegionList {
 fn content(
     region: &RegionId,
     change: Change,
-    evaluated: EvaluatedRecord<'_>,
+    evaluated: EvaluatedEntries<'_>,
 ) -> Result<(Content, Vec<Digest>), DraftError> {
-    let (state, decider) = evaluated.state();
+    let (state, decider) = evaluated.state_and_deciding_entry();
     let last = decider.and_then(|signed| signed.entry.content.description()).cloned();
     match (change, state) {
         (Change::Revoke(revoked), _) if revoked.is_empty() => Err(DraftError::NothingRevoked),
         (Change::Revoke(revoked), _) => Ok((Content::Revoked(revoked), Vec::new())),
         (Change::Add(_), RegionState::Member) => Err(DraftError::AlreadyMember(region.clone())),
         (Change::Add(description), _) => {
-            let removals = evaluated.restrictions().filter(|signed| signed.is_removal());
+            let removals =
+                evaluated.active_removals_and_revocations().filter(|signed| signed.is_removal());
             Ok((Content::Member(description), removals.map(|signed| signed.id).collect()))
         }
         (Change::Remove, _) => Ok((Content::Removed(last), Vec::new())),
@@ -110,7 +114,9 @@ fn content(
         }
         (Change::Update(description), _) => Ok((Content::Member(description), Vec::new())),
         (Change::Reinstate(ids), RegionState::Member) => {
-            let is_in_force = |id: &Digest| evaluated.restrictions().any(|signed| signed.id == *id);
+            let is_in_force = |id: &Digest| {
+                evaluated.active_removals_and_revocations().any(|signed| signed.id == *id)
+            };
             match ids.iter().find(|id| !is_in_force(id)) {
                 Some(id) => Err(DraftError::UnknownRevocation(*id)),
                 None => Ok((Content::Member(last.unwrap_or_default()), ids.into_iter().collect())),

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Content, Description, Digest, RegionState, RegionStatus, Revoked, SignedEntry, Signers,
-    record::{EvaluatedRecord, RegionRecord},
-    room::weight,
+    record::{EvaluatedEntries, RegionEntries},
+    room::counted_bytes,
     signers::missing,
 };
 use crate::model::{hash::fnv1a_of, id::RegionId};
@@ -24,7 +24,7 @@ use crate::model::{hash::fnv1a_of, id::RegionId};
 pub struct RegionList {
     pub(super) fabric: RegionId,
     pub(super) signers: Vec<Signers>,
-    pub(super) records: BTreeMap<RegionId, RegionRecord>,
+    pub(super) records: BTreeMap<RegionId, RegionEntries>,
 }
 
 /// The origin of new entries. It decides what happens to those that too few of the configured keys
@@ -44,7 +44,7 @@ pub enum Source {
 
 /// The result of [`RegionList::merge`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Merged {
+pub struct MergeOutcome {
     /// The regions that have new entries or signatures.
     pub changed: BTreeSet<RegionId>,
     /// The entries that were refused, except for those that a known entry has already replaced.
@@ -82,7 +82,7 @@ impl RegionList {
 
     /// Returns the fabric of the list.
     #[must_use]
-    pub const fn fabric(&self) -> &RegionId {
+    pub const fn fabric_name(&self) -> &RegionId {
         &self.fabric
     }
 
@@ -102,13 +102,17 @@ impl RegionList {
         &mut self,
         entries: impl IntoIterator<Item = impl Into<Arc<SignedEntry>>>,
         source: Source,
-    ) -> Merged {
-        self.merge_shared(entries.into_iter().map(Into::into).collect(), source)
+    ) -> MergeOutcome {
+        self.merge_entries(entries.into_iter().map(Into::into).collect(), source)
     }
 
-    fn merge_shared(&mut self, mut entries: Vec<Arc<SignedEntry>>, source: Source) -> Merged {
-        let mut used = self.weight(self.entries(), source);
-        let mut before: BTreeMap<RegionId, Option<RegionRecord>> = BTreeMap::new();
+    fn merge_entries(
+        &mut self,
+        mut entries: Vec<Arc<SignedEntry>>,
+        source: Source,
+    ) -> MergeOutcome {
+        let mut used = self.total_counted_bytes(self.entries(), source);
+        let mut before: BTreeMap<RegionId, Option<RegionEntries>> = BTreeMap::new();
         let mut refused = Vec::new();
         entries.sort_by_cached_key(|offered| self.merge_priority(offered));
         for offered in entries {
@@ -117,33 +121,34 @@ impl RegionList {
             if !known.is_some_and(|record| record.contains(&offered.id)) {
                 // Old join files and stored lists still contain revocations that a merger has
                 // absorbed. Adding them again would use up the space that the merger has freed.
-                if known.is_some_and(|record| record.has_absorbed(&offered)) {
+                if known.is_some_and(|record| record.has_merger_absorbing(&offered)) {
                     continue;
                 }
-                if let Err(refusal) = self.check(&offered, source, used) {
-                    let is_outdated = known.is_some_and(|record| record.is_replaced(&offered.id));
+                if let Err(refusal) = self.check_new_entry(&offered, source, used) {
+                    let is_outdated =
+                        known.is_some_and(|record| record.is_admission_replaced(&offered.id));
                     refused.extend((!is_outdated).then_some((offered.id, refusal)));
                     continue;
                 }
-                used += weight(&offered);
+                used += counted_bytes(&offered);
             }
             before.entry(region.clone()).or_insert_with(|| known.cloned());
-            self.records.entry(region).or_default().add(offered, &self.signers);
+            self.records.entry(region).or_default().add_entry_or_signatures(offered, &self.signers);
         }
         let mut changed = BTreeSet::new();
         for (region, before) in before {
             let Some(record) = self.records.get_mut(&region) else { continue };
-            record.prune(&self.signers);
+            record.prune_redundant_and_excess(&self.signers);
             if before.as_ref() != Some(record) {
                 changed.insert(region);
             }
         }
-        Merged { changed, refused }
+        MergeOutcome { changed, refused }
     }
 
     /// Returns all entries, by region.
     pub fn entries(&self) -> impl Iterator<Item = &SignedEntry> {
-        self.records.values().flat_map(RegionRecord::entries)
+        self.records.values().flat_map(RegionEntries::entries)
     }
 
     /// Returns the regions that have an entry.
@@ -153,70 +158,73 @@ impl RegionList {
 
     /// Returns the description of a region that is a member.
     #[must_use]
-    pub fn member(&self, region: &RegionId) -> Option<&Description> {
-        let (state, decider) = self.evaluate(region)?.state();
+    pub fn member_description(&self, region: &RegionId) -> Option<&Description> {
+        let (state, decider) = self.evaluate_region(region)?.state_and_deciding_entry();
         decider.filter(|_| state == RegionState::Member)?.entry.content.description()
     }
 
     /// Returns the latest description of a region, even if it is removed or has lapsed.
     #[must_use]
-    pub fn description(&self, region: &RegionId) -> Option<&Description> {
-        self.evaluate(region)?.state().1?.entry.content.description()
+    pub fn latest_description(&self, region: &RegionId) -> Option<&Description> {
+        self.evaluate_region(region)?.state_and_deciding_entry().1?.entry.content.description()
     }
 
     /// Returns true if a removal of the region is in force.
     #[must_use]
     pub fn is_removed(&self, region: &RegionId) -> bool {
-        self.evaluate(region).is_some_and(|evaluated| evaluated.removal().is_some())
+        self.evaluate_region(region).is_some_and(|evaluated| evaluated.active_removal().is_some())
     }
 
     /// Returns the removals and revocations of a region that are in force.
-    pub fn restrictions<'a>(
+    pub fn active_removals_and_revocations<'a>(
         &'a self,
         region: &RegionId,
     ) -> impl Iterator<Item = &'a SignedEntry> + use<'a> {
-        self.evaluate(region).into_iter().flat_map(EvaluatedRecord::restrictions)
+        self.evaluate_region(region)
+            .into_iter()
+            .flat_map(EvaluatedEntries::active_removals_and_revocations)
     }
 
     /// Returns the revocations of a region that are in force.
-    pub fn revocations<'a>(
+    pub fn active_revocations<'a>(
         &'a self,
         region: &RegionId,
     ) -> impl Iterator<Item = &'a SignedEntry> + use<'a> {
-        self.restrictions(region).filter(|signed| signed.is_revocation())
+        self.active_removals_and_revocations(region).filter(|signed| signed.is_revocation())
     }
 
     /// Returns everything that the region's revocations in force have revoked.
     #[must_use]
-    pub fn revoked(&self, region: &RegionId) -> Revoked {
+    pub fn all_revoked(&self, region: &RegionId) -> Revoked {
         let mut all = Revoked::default();
-        let contents = self.revocations(region).filter_map(|signed| signed.entry.content.revoked());
+        let contents =
+            self.active_revocations(region).filter_map(|signed| signed.entry.content.revoked());
         contents.for_each(|revoked| all.extend(revoked));
         all
     }
 
     /// Returns the admission or removal that decides the state of a region.
     #[must_use]
-    pub fn decider(&self, region: &RegionId) -> Option<&SignedEntry> {
-        self.evaluate(region)?.state().1
+    pub fn deciding_entry(&self, region: &RegionId) -> Option<&SignedEntry> {
+        self.evaluate_region(region)?.state_and_deciding_entry().1
     }
 
     /// Returns true if the list has an entry, or a later one that replaces, merges or lifts it.
     #[must_use]
-    pub fn knows(&self, signed: &SignedEntry) -> bool {
+    pub fn has_entry_or_successor(&self, signed: &SignedEntry) -> bool {
         let SignedEntry { id, entry, .. } = signed;
         self.records.get(&entry.region).is_some_and(|record| {
-            let admission = record.evaluate(&self.signers).admission;
+            let admission = record.evaluate_with_signers(&self.signers).admission;
             record.contains(id)
-                || record.has_absorbed(signed)
-                || (matches!(entry.content, Content::Member(_)) && record.is_replaced(id))
+                || record.has_merger_absorbing(signed)
+                || (matches!(entry.content, Content::Member(_)) && record.is_admission_replaced(id))
                 || admission.is_some_and(|admission| admission.entry.lifts.contains(id))
         })
     }
 
     /// Returns a region of the list whose name differs from this one only in case.
     #[must_use]
-    pub fn twin_of(&self, name: &RegionId) -> Option<&RegionId> {
+    pub fn region_differing_only_in_case(&self, name: &RegionId) -> Option<&RegionId> {
         let mut others = self.regions().filter(|region| *region != name);
         others.find(|region| region.as_str().eq_ignore_ascii_case(name.as_str()))
     }
@@ -225,20 +233,27 @@ impl RegionList {
     /// admission. `offered` are the entries that were passed to [`Self::merge`], which may have
     /// refused the admission for this reason.
     #[must_use]
-    pub fn has_lapsed(&self, region: &RegionId, offered: &[Arc<SignedEntry>]) -> bool {
-        let mut admissions = offered.iter().map(|signed| &**signed).chain(self.decider(region));
+    pub fn admission_lacks_signatures(
+        &self,
+        region: &RegionId,
+        offered: &[Arc<SignedEntry>],
+    ) -> bool {
+        let mut admissions =
+            offered.iter().map(|signed| &**signed).chain(self.deciding_entry(region));
         let lacks_keys = |signed: &SignedEntry| {
             signed.entry.region == *region
                 && signed.is_admission()
                 && missing(&self.signers, signed).is_some_and(|missing| missing > 0)
         };
-        self.member(region).is_none() && !self.is_removed(region) && admissions.any(lacks_keys)
+        self.member_description(region).is_none()
+            && !self.is_removed(region)
+            && admissions.any(lacks_keys)
     }
 
     /// Returns the result of a region's entries, or `None` if it has none.
     #[must_use]
     pub fn status(&self, region: &RegionId) -> Option<RegionStatus> {
-        Some(self.evaluate(region)?.status(region))
+        Some(self.evaluate_region(region)?.status(region))
     }
 
     /// Returns the status of every region.
@@ -248,7 +263,7 @@ impl RegionList {
 
     /// Returns a checksum of what is in force. Gateways that agree have the same one.
     #[must_use]
-    pub fn digest(&self) -> u64 {
+    pub fn checksum_of_active_entries(&self) -> u64 {
         let mut ids = Vec::new();
         for RegionStatus { state, entry, revocations, .. } in self.statuses() {
             ids.extend(entry.filter(|_| state != RegionState::Lapsed));
@@ -259,25 +274,34 @@ impl RegionList {
 
     /// Returns the entries of a region that peers get.
     #[must_use]
-    pub fn shared(&self, region: &RegionId) -> Vec<Arc<SignedEntry>> {
-        self.evaluate(region).into_iter().flat_map(EvaluatedRecord::shared).cloned().collect()
+    pub fn entries_for_peers(&self, region: &RegionId) -> Vec<Arc<SignedEntry>> {
+        self.evaluate_region(region)
+            .into_iter()
+            .flat_map(EvaluatedEntries::entries_for_peers)
+            .cloned()
+            .collect()
     }
 
     /// Returns a checksum of the entries that [`Self::shared`] returns and of their signers' keys,
     /// or `None` if there are none.
-    pub(crate) fn checksum(&self, region: &RegionId) -> Option<u64> {
-        self.evaluate(region)
-            .filter(|evaluated| evaluated.shared().next().is_some())
-            .map(EvaluatedRecord::checksum)
+    pub(crate) fn checksum_for_peers(&self, region: &RegionId) -> Option<u64> {
+        self.evaluate_region(region)
+            .filter(|evaluated| evaluated.entries_for_peers().next().is_some())
+            .map(EvaluatedEntries::checksum_for_peers)
     }
 
-    pub(super) fn evaluate(&self, region: &RegionId) -> Option<EvaluatedRecord<'_>> {
-        Some(self.records.get(region)?.evaluate(&self.signers))
+    pub(super) fn evaluate_region(&self, region: &RegionId) -> Option<EvaluatedEntries<'_>> {
+        Some(self.records.get(region)?.evaluate_with_signers(&self.signers))
     }
 
     /// Checks whether a new entry is accepted. `used` is the number of bytes that the list already
     /// counts towards its limit.
-    fn check(&self, new: &SignedEntry, source: Source, used: usize) -> Result<(), EntryRefusal> {
+    fn check_new_entry(
+        &self,
+        new: &SignedEntry,
+        source: Source,
+        used: usize,
+    ) -> Result<(), EntryRefusal> {
         let region = || new.entry.region.clone();
         if new.entry.fabric != self.fabric {
             return Err(EntryRefusal::OtherFabric(new.entry.fabric.clone()));

@@ -20,12 +20,12 @@ const KEPT_MAX: usize = 4;
 /// The entries of one region. Limits: [`KEPT_MAX`] admissions and removals; the list limits the
 /// revocations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct RegionRecord(BTreeMap<Digest, Arc<SignedEntry>>);
+pub(super) struct RegionEntries(BTreeMap<Digest, Arc<SignedEntry>>);
 
 /// A region's entries, evaluated with the keys that one gateway accepts.
 #[derive(Clone, Copy)]
-pub(super) struct EvaluatedRecord<'a> {
-    record: &'a RegionRecord,
+pub(super) struct EvaluatedEntries<'a> {
+    record: &'a RegionEntries,
     signers: &'a [Signers],
     /// The admission that counts unless the region is removed.
     pub(super) admission: Option<&'a SignedEntry>,
@@ -65,7 +65,7 @@ pub struct RegionStatus {
     pub unsigned: Vec<Digest>,
 }
 
-impl RegionRecord {
+impl RegionEntries {
     pub(super) fn entries(&self) -> impl Iterator<Item = &SignedEntry> + Clone {
         self.0.values().map(|signed| &**signed)
     }
@@ -77,19 +77,22 @@ impl RegionRecord {
     /// Returns true if another entry names this admission as replaced. It does not matter who has
     /// signed that entry. Otherwise, withdrawing its key would put the older admission in force
     /// again.
-    pub(super) fn is_replaced(&self, id: &Digest) -> bool {
+    pub(super) fn is_admission_replaced(&self, id: &Digest) -> bool {
         self.entries().any(|other| other.replaced().contains(id))
     }
 
     /// Returns true if a merger has taken the place of this revocation.
-    pub(super) fn has_absorbed(&self, old: &SignedEntry) -> bool {
+    pub(super) fn has_merger_absorbing(&self, old: &SignedEntry) -> bool {
         self.entries().any(|new| new.absorbs(old))
     }
 
     /// Finds the admission that counts at a gateway with these signers.
-    pub(super) fn evaluate<'a>(&'a self, signers: &'a [Signers]) -> EvaluatedRecord<'a> {
-        let counting = self.latest_admissions().filter(|head| have_signed(signers, head));
-        EvaluatedRecord {
+    pub(super) fn evaluate_with_signers<'a>(
+        &'a self,
+        signers: &'a [Signers],
+    ) -> EvaluatedEntries<'a> {
+        let counting = self.unreplaced_admissions().filter(|head| have_signed(signers, head));
+        EvaluatedEntries {
             record: self,
             signers,
             admission: counting.max_by_key(|head| precedence(head)),
@@ -97,7 +100,11 @@ impl RegionRecord {
     }
 
     /// Adds an entry, or its signatures if it is known.
-    pub(super) fn add(&mut self, offered: Arc<SignedEntry>, signers: &[Signers]) {
+    pub(super) fn add_entry_or_signatures(
+        &mut self,
+        offered: Arc<SignedEntry>,
+        signers: &[Signers],
+    ) {
         let Some(known) = self.0.get_mut(&offered.id) else {
             if offered.is_merger() {
                 self.0.retain(|_, old| !offered.absorbs(old));
@@ -120,23 +127,26 @@ impl RegionRecord {
 
     /// Removes the admissions that later entries make redundant, and the entries beyond
     /// [`KEPT_MAX`].
-    pub(super) fn prune(&mut self, signers: &[Signers]) {
+    pub(super) fn prune_redundant_and_excess(&mut self, signers: &[Signers]) {
         let admissions = self.entries().filter(|old| old.is_admission());
         let needless = admissions.filter(|old| self.entries().any(|new| makes_redundant(new, old)));
         for id in needless.map(|old| old.id).collect::<Vec<_>>() {
             self.0.remove(&id);
         }
-        let evaluated = self.evaluate(signers);
-        let mut admissions: Vec<_> = self.entries().filter(|it| it.is_admission()).collect();
+        let evaluated = self.evaluate_with_signers(signers);
+        let mut admissions: Vec<_> =
+            self.entries().filter(|signed| signed.is_admission()).collect();
         admissions.sort_by_key(|signed| {
             Reverse((
-                !self.is_replaced(&signed.id),
+                !self.is_admission_replaced(&signed.id),
                 have_signed(signers, signed),
                 precedence(signed),
             ))
         });
-        let mut removals: Vec<_> = self.entries().filter(|it| it.is_removal()).collect();
-        removals.sort_by_key(|signed| Reverse((!evaluated.is_lifted(signed), precedence(signed))));
+        let mut removals: Vec<_> = self.entries().filter(|signed| signed.is_removal()).collect();
+        removals.sort_by_key(|signed| {
+            Reverse((!evaluated.is_lifted_by_admission(signed), precedence(signed)))
+        });
         let excess = admissions.iter().skip(KEPT_MAX).chain(removals.iter().skip(KEPT_MAX));
         for id in excess.map(|signed| signed.id).collect::<Vec<_>>() {
             self.0.remove(&id);
@@ -145,28 +155,31 @@ impl RegionRecord {
 
     /// Returns the admissions that no entry replaces. There are several if operators made changes
     /// without knowing of each other's.
-    fn latest_admissions(&self) -> impl Iterator<Item = &SignedEntry> {
-        self.entries().filter(|signed| signed.is_admission() && !self.is_replaced(&signed.id))
+    fn unreplaced_admissions(&self) -> impl Iterator<Item = &SignedEntry> {
+        self.entries()
+            .filter(|signed| signed.is_admission() && !self.is_admission_replaced(&signed.id))
     }
 }
 
-impl<'a> EvaluatedRecord<'a> {
+impl<'a> EvaluatedEntries<'a> {
     /// Returns the removal in force.
-    pub(super) fn removal(self) -> Option<&'a SignedEntry> {
-        self.restrictions()
+    pub(super) fn active_removal(self) -> Option<&'a SignedEntry> {
+        self.active_removals_and_revocations()
             .filter(|signed| signed.is_removal())
             .max_by_key(|signed| precedence(signed))
     }
 
     /// Returns the removals and revocations in force.
-    pub(super) fn restrictions(self) -> impl Iterator<Item = &'a SignedEntry> {
-        self.record.entries().filter(move |it| !it.is_admission() && !self.is_lifted(it))
+    pub(super) fn active_removals_and_revocations(self) -> impl Iterator<Item = &'a SignedEntry> {
+        self.record
+            .entries()
+            .filter(move |signed| !signed.is_admission() && !self.is_lifted_by_admission(signed))
     }
 
     /// Returns the region's state, and the entry that decides it.
-    pub(super) fn state(self) -> (RegionState, Option<&'a SignedEntry>) {
-        let lapsed = || self.record.latest_admissions().max_by_key(|head| precedence(head));
-        match (self.removal(), self.admission) {
+    pub(super) fn state_and_deciding_entry(self) -> (RegionState, Option<&'a SignedEntry>) {
+        let lapsed = || self.record.unreplaced_admissions().max_by_key(|head| precedence(head));
+        match (self.active_removal(), self.admission) {
             (Some(removal), _) => (RegionState::Removed, Some(removal)),
             (None, Some(admission)) => (RegionState::Member, Some(admission)),
             (None, None) => lapsed()
@@ -175,14 +188,15 @@ impl<'a> EvaluatedRecord<'a> {
     }
 
     pub(super) fn status(self, region: &RegionId) -> RegionStatus {
-        let (state, decider) = self.state();
+        let (state, decider) = self.state_and_deciding_entry();
         let entry = decider.map(|signed| signed.id);
         let has_lost = |head: &&SignedEntry| {
             Some(head.id) != entry
                 && have_signed(self.signers, head)
-                && !decider.is_some_and(|decider| is_beyond_history(head, decider))
+                && !decider.is_some_and(|decider| predates_history_of(head, decider))
         };
-        let revocations = || self.restrictions().filter(|signed| signed.is_revocation());
+        let revocations =
+            || self.active_removals_and_revocations().filter(|signed| signed.is_revocation());
         let all = decider.into_iter().chain(revocations());
         let unsigned = all.filter(|signed| !have_signed(self.signers, signed));
         RegionStatus {
@@ -192,7 +206,7 @@ impl<'a> EvaluatedRecord<'a> {
             entry,
             conflicts: self
                 .record
-                .latest_admissions()
+                .unreplaced_admissions()
                 .filter(has_lost)
                 .map(|head| head.id)
                 .collect(),
@@ -203,24 +217,25 @@ impl<'a> EvaluatedRecord<'a> {
 
     /// Returns the entries that peers get: those that the configured keys have signed, and all
     /// removals and revocations in force.
-    pub(super) fn shared(self) -> impl Iterator<Item = &'a Arc<SignedEntry>> {
+    pub(super) fn entries_for_peers(self) -> impl Iterator<Item = &'a Arc<SignedEntry>> {
         let is_shared = move |signed: &&Arc<SignedEntry>| {
-            have_signed(self.signers, signed) || !(signed.is_admission() || self.is_lifted(signed))
+            have_signed(self.signers, signed)
+                || !(signed.is_admission() || self.is_lifted_by_admission(signed))
         };
         self.record.0.values().filter(is_shared).take(ENTRIES_MAX)
     }
 
     /// Returns a checksum of the shared entries and their keys.
-    pub(super) fn checksum(self) -> u64 {
+    pub(super) fn checksum_for_peers(self) -> u64 {
         let mut parts: Vec<&[u8]> = Vec::new();
-        for signed in self.shared() {
+        for signed in self.entries_for_peers() {
             parts.push(&signed.id.0);
             parts.extend(signed.sealed.signatures.keys().map(|key| key.0.as_slice()));
         }
         fnv1a_of(&parts)
     }
 
-    fn is_lifted(self, signed: &SignedEntry) -> bool {
+    fn is_lifted_by_admission(self, signed: &SignedEntry) -> bool {
         self.admission.is_some_and(|admission| admission.entry.lifts.contains(&signed.id))
     }
 }
@@ -234,7 +249,7 @@ pub(super) fn precedence(signed: &SignedEntry) -> (u64, Digest) {
 /// Returns true if `old` is so much older than `new` that it no longer fitted into the history that
 /// `new` names. Such an admission comes back with an old join file, and should not be reported as a
 /// conflicting change.
-fn is_beyond_history(old: &SignedEntry, new: &SignedEntry) -> bool {
+fn predates_history_of(old: &SignedEntry, new: &SignedEntry) -> bool {
     // Concurrent changes share a version, so a full history may span fewer versions than it has ids.
     const VERSIONS_MIN: u64 = NAMED_MAX as u64 / 2;
     new.replaced().len() >= NAMED_MAX

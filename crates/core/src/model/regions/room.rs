@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{RegionList, SignedEntry, Source, record::RegionRecord, signers::have_signed};
+use super::{RegionList, SignedEntry, Source, record::RegionEntries, signers::have_signed};
 use crate::model::id::RegionId;
 
 /// Limit on all entries, in bytes.
@@ -56,20 +56,26 @@ pub(super) enum MergePriority {
 impl RegionList {
     /// Returns how much of the space for a region's revocations is in use.
     #[must_use]
-    pub fn room(&self, region: &RegionId) -> Room {
-        let used = self.revoked_weight(region, Source::Untrusted);
+    pub fn revocation_space_usage(&self, region: &RegionId) -> Room {
+        let used = self.revocation_bytes(region, Source::Untrusted);
         // A remainder of less than `WEIGHT_MIN` counts as used, because no entry fits into it.
         let percent = |bytes: usize| (bytes + WEIGHT_MIN - 1) * Room::FULL / REVOKED_BYTES_MAX;
-        Room { used: percent(used), merged: percent(used.saturating_sub(self.mergeable(region))) }
+        Room {
+            used: percent(used),
+            merged: percent(used.saturating_sub(self.bytes_freed_by_merging(region))),
+        }
     }
 
     pub(super) fn merge_priority(&self, offered: &SignedEntry) -> MergePriority {
         if !offered.is_revocation() {
             MergePriority::Decision
-        } else if self.frees_room(offered, Source::Trusted) {
+        } else if self.is_space_saving_merger(offered, Source::Trusted) {
             MergePriority::FreesRoom
         } else {
-            MergePriority::TakesRoom { reserve: reserve(offered), is_single: !offered.is_merger() }
+            MergePriority::TakesRoom {
+                reserve: allowed_reserve_bytes(offered),
+                is_single: !offered.is_merger(),
+            }
         }
     }
 
@@ -78,37 +84,41 @@ impl RegionList {
     pub(super) fn has_room_for(&self, new: &SignedEntry, source: Source, used: usize) -> bool {
         let region = &new.entry.region;
         // A full list must not keep a member from being removed, or its entries from being merged.
-        if (new.is_removal() && self.records.contains_key(region)) || self.frees_room(new, source) {
+        if (new.is_removal() && self.records.contains_key(region))
+            || self.is_space_saving_merger(new, source)
+        {
             return true;
         }
         let fits_region = !new.is_revocation()
-            || self.revoked_weight(region, source) + weight(new)
-                <= REVOKED_BYTES_MAX + reserve(new);
-        fits_region && used + weight(new) <= LIST_BYTES_MAX
+            || self.revocation_bytes(region, source) + counted_bytes(new)
+                <= REVOKED_BYTES_MAX + allowed_reserve_bytes(new);
+        fits_region && used + counted_bytes(new) <= LIST_BYTES_MAX
     }
 
     /// Returns true for a merger that weighs less than the entries whose place it takes.
-    fn frees_room(&self, new: &SignedEntry, source: Source) -> bool {
+    fn is_space_saving_merger(&self, new: &SignedEntry, source: Source) -> bool {
         if !new.is_merger() {
             return false;
         }
-        let absorbed = self.revocations(&new.entry.region).filter(|old| new.absorbs(old));
-        weight(new) < self.weight(absorbed, source)
+        let absorbed = self.active_revocations(&new.entry.region).filter(|old| new.absorbs(old));
+        counted_bytes(new) < self.total_counted_bytes(absorbed, source)
     }
 
     /// Returns the weight of all revocations of a region.
-    pub(super) fn revoked_weight(&self, region: &RegionId, source: Source) -> usize {
-        self.weight(self.revocations(region), source) + self.lifted_weight(region)
+    pub(super) fn revocation_bytes(&self, region: &RegionId, source: Source) -> usize {
+        self.total_counted_bytes(self.active_revocations(region), source)
+            + self.lifted_entry_bytes(region)
     }
 
     /// Returns the bytes of the lifted entries. [`WEIGHT_MIN`] does not apply to them, because an
     /// admission can lift only a limited number.
-    fn lifted_weight(&self, region: &RegionId) -> usize {
-        let Some(admission) = self.evaluate(region).and_then(|evaluated| evaluated.admission)
+    fn lifted_entry_bytes(&self, region: &RegionId) -> usize {
+        let Some(admission) =
+            self.evaluate_region(region).and_then(|evaluated| evaluated.admission)
         else {
             return 0;
         };
-        let held = self.records.get(region).into_iter().flat_map(RegionRecord::entries);
+        let held = self.records.get(region).into_iter().flat_map(RegionEntries::entries);
         let lifted = held.filter(|held| {
             admission.entry.lifts.contains(&held.id) && have_signed(&self.signers, held)
         });
@@ -116,24 +126,24 @@ impl RegionList {
     }
 
     /// Returns the weight of those entries that count towards the limits for this source.
-    pub(super) fn weight<'a>(
+    pub(super) fn total_counted_bytes<'a>(
         &self,
         entries: impl Iterator<Item = &'a SignedEntry>,
         source: Source,
     ) -> usize {
         let counts =
             |signed: &&SignedEntry| source == Source::Trusted || have_signed(&self.signers, signed);
-        entries.filter(counts).map(weight).sum()
+        entries.filter(counts).map(counted_bytes).sum()
     }
 }
 
 /// Returns the number of bytes with which an entry counts towards the limits.
-pub(super) fn weight(signed: &SignedEntry) -> usize {
+pub(super) fn counted_bytes(signed: &SignedEntry) -> usize {
     signed.sealed.text.len().max(WEIGHT_MIN)
 }
 
 /// Returns the bytes that an entry may use beyond the limit for its region.
-fn reserve(signed: &SignedEntry) -> usize {
+fn allowed_reserve_bytes(signed: &SignedEntry) -> usize {
     match signed.entry.content.revoked() {
         Some(revoked) if !revoked.gateways.is_empty() => GATEWAY_RESERVE,
         Some(revoked) if !revoked.keys.is_empty() => CERTIFICATE_RESERVE,

@@ -54,7 +54,7 @@ fn with_ap() -> (RegionList, SignedEntry) {
     (list, first)
 }
 
-fn offer(list: &mut RegionList, entry: &SignedEntry) -> Merged {
+fn offer(list: &mut RegionList, entry: &SignedEntry) -> MergeOutcome {
     list.merge([entry.clone()], Source::Untrusted)
 }
 
@@ -67,7 +67,7 @@ fn revoke(gateway: &str) -> Change {
 }
 
 fn ca(list: &RegionList) -> Option<&str> {
-    list.member(&region("ap")).map(|description| description.ca.as_str())
+    list.member_description(&region("ap")).map(|description| description.ca.as_str())
 }
 
 fn status(list: &RegionList) -> RegionStatus {
@@ -126,7 +126,7 @@ fn old_entry_stays_replaced_when_the_key_of_the_newer_one_is_withdrawn() {
     let (mut list, first) = with_ap();
     apply(&mut list, "ap", update("second"), BOB);
     list.set_signers(signers(&[ALICE], 1));
-    assert_eq!(offer(&mut list, &first), Merged::default());
+    assert_eq!(offer(&mut list, &first), MergeOutcome::default());
     assert_eq!((ca(&list), status(&list).state), (None, RegionState::Lapsed));
 }
 
@@ -141,7 +141,7 @@ fn concurrent_updates_show_a_conflict_until_the_next_change() {
     offer(&mut there, &ours);
     assert_eq!(here, there);
     assert_eq!(status(&here).conflicts.len(), 1);
-    assert!(here.member(&region("us")).is_some());
+    assert!(here.member_description(&region("us")).is_some());
     apply(&mut here, "ap", update("settled"), ALICE);
     assert_eq!((ca(&here), status(&here).conflicts), (Some("settled"), vec![]));
 }
@@ -183,7 +183,7 @@ fn removals_and_revocations_outlast_their_key() {
     let removal = apply(&mut list, "ap", Change::Remove, BOB);
     list.set_signers(signers(&[ALICE], 1));
     offer(&mut list, &first);
-    assert!(list.is_removed(&region("ap")) && !list.revoked(&region("ap")).is_empty());
+    assert!(list.is_removed(&region("ap")) && !list.all_revoked(&region("ap")).is_empty());
     assert_eq!(status(&list).unsigned, [removal.id, revocation.id]);
     let again = [removal, revocation].map(|old| signed(old.entry, &[ALICE]));
     list.merge(again, Source::Untrusted);
@@ -286,7 +286,10 @@ fn single_change_is_not_a_first_list() {
     let (mut list, first) = with_ap();
     let changes = [update("second"), revoke("ap-2")].map(|it| apply(&mut list, "ap", it, ALICE));
     let is_whole = |entries: &[SignedEntry]| {
-        is_whole_list(&entries.iter().cloned().map(Arc::new).collect::<Vec<_>>(), &region("ap"))
+        can_serve_as_first_list(
+            &entries.iter().cloned().map(Arc::new).collect::<Vec<_>>(),
+            &region("ap"),
+        )
     };
     assert!(is_whole(&[first]) && is_whole(&changes));
     assert!(!is_whole(&changes[..1]) && !is_whole(&changes[1..]));
@@ -324,7 +327,7 @@ proptest! {
         all.rotate_left(turn);
         for list in &mut lists {
             all.iter().rev().for_each(|entry| drop(offer(list, entry)));
-            prop_assert_eq!(list.digest(), whole.digest());
+            prop_assert_eq!(list.checksum_of_active_entries(), whole.checksum_of_active_entries());
         }
     }
 }

@@ -175,7 +175,7 @@ fn revocations_reject_a_name_a_host_a_key_and_a_serial_of_their_region_only() {
     ] {
         assert_eq!(judge.verdict(&ca, &subject), expected);
     }
-    let known = judge.list.revoked(&"ap".parse().unwrap());
+    let known = judge.list.all_revoked(&"ap".parse().unwrap());
     assert_eq!(listed[0].without(&known), []);
     let forged = Authority::new("shared").crl(&[8], false);
     assert!(Revocable::listed(forged.as_bytes(), &description).is_err());

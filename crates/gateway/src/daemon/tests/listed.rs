@@ -303,7 +303,8 @@ async fn trial_names_the_gateways_that_a_change_would_distrust() {
             report.core.regions.iter().any(|it| !it.ours && it.route.is_some())
         })
         .await;
-    let of = |region: &str| listed.list.member(&region.parse().unwrap()).unwrap().clone();
+    let of =
+        |region: &str| listed.list.member_description(&region.parse().unwrap()).unwrap().clone();
     let new = Authority::named("new").pem();
     for (region, update, expected) in [
         ("us", Change::Update(Description { ca: new.clone(), ..of("us") }), &["us-1"][..]),

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use antiphon_admin::regions::{SealedEntry, open};
-use antiphon_core::{Event, GatewayId, regions::DisputedEntries};
+use antiphon_core::{Event, GatewayId, regions::UnverifiedEntriesBySibling};
 
 use super::RegionsFileError;
 use crate::{
@@ -22,7 +22,7 @@ type Content = BTreeMap<GatewayId, Vec<SealedEntry>>;
 #[derive(Debug)]
 pub(super) struct DisputeStorage {
     /// The entries that were read at the start, until the core has them.
-    restored: DisputedEntries,
+    restored: UnverifiedEntriesBySibling,
     pub(super) stored: Stored<Content>,
 }
 
@@ -39,7 +39,7 @@ impl DisputeStorage {
             what: "disputed entries",
         });
         let mut content = Content::new();
-        let mut restored = DisputedEntries::new();
+        let mut restored = UnverifiedEntriesBySibling::new();
         if let Some(file) = file.as_ref().filter(|file| !file.is_inaccessible()) {
             let failed = |reason| RegionsFileError { path: file.path.clone(), reason };
             content = file.read().map_err(failed)?.unwrap_or_default();
@@ -79,7 +79,7 @@ impl Shell {
                 warnings.push(format!("no longer applies the {entry}"));
             }
         }
-        self.drive(Event::DisputesReplaced { entries: DisputedEntries::new() });
+        self.drive(Event::DisputesReplaced { entries: UnverifiedEntriesBySibling::new() });
         warnings
     }
 }

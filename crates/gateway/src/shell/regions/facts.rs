@@ -25,12 +25,15 @@ impl Shell {
         let vouching = self.verifiers.vouching();
         let listed = vouching.iter().flat_map(|vouching| vouching.listed());
         let refused = self.config.regions.iter().flat_map(|settings| &settings.refuse);
-        let misspelt = refused.filter(|it| list.status(it).is_none() && list.twin_of(it).is_some());
+        let misspelt = refused.filter(|it| {
+            list.status(it).is_none() && list.region_differing_only_in_case(it).is_some()
+        });
         let disputes = self.core.list_disputes().regions();
-        let rooms = list.regions().map(|region| (region.clone(), list.room(region)));
+        let rooms =
+            list.regions().map(|region| (region.clone(), list.revocation_space_usage(region)));
         Some(RegionsFacts {
             has_list,
-            digest: format!("{:016x}", list.digest()),
+            digest: format!("{:016x}", list.checksum_of_active_entries()),
             signers: list.signers().to_vec(),
             members: statuses.iter().filter(|it| it.state == RegionState::Member).count(),
             removed: self.core.removed_regions().clone(),
@@ -56,7 +59,7 @@ impl Shell {
 
     /// Returns the reason why the entry of our region does not fit our certificate.
     fn own_rejection(&self) -> Option<String> {
-        self.core.region_list().member(&self.config.region)?;
+        self.core.region_list().member_description(&self.config.region)?;
         let rejection = self.rejection_by(&self.notary).filter(|_| self.core.exclusion().is_none());
         rejection.map(|error| error.to_string())
     }
@@ -74,7 +77,8 @@ impl Shell {
         let list = self.core.region_list();
         let held: BTreeSet<_> =
             self.config.region_entries.iter().flatten().map(|it| it.id).collect();
-        let mut restrictions = list.regions().flat_map(|region| list.restrictions(region));
+        let mut restrictions =
+            list.regions().flat_map(|region| list.active_removals_and_revocations(region));
         restrictions.any(|signed| !held.contains(&signed.id)).then(|| name.display().to_string())
     }
 
@@ -84,14 +88,15 @@ impl Shell {
         let regions =
             entries.filter(|entry| entry.trust.ca.is_some()).flat_map(|entry| &entry.from);
         let list = self.core.region_list();
-        let has_callers = |region| list.member(region).is_some_and(|it| it.callers_ca.is_some());
+        let has_callers =
+            |region| list.member_description(region).is_some_and(|it| it.callers_ca.is_some());
         regions.filter(|region| has_callers(region)).cloned().collect()
     }
 }
 
 /// Returns the names that gateways of several members have.
 fn shared_names(list: &RegionList) -> BTreeSet<GatewayId> {
-    let members = list.regions().filter_map(|region| list.member(region));
+    let members = list.regions().filter_map(|region| list.member_description(region));
     let mut seen = BTreeSet::new();
     let names = members.flat_map(|description| description.gateways.keys());
     names.filter(|name| !seen.insert(*name)).cloned().collect()

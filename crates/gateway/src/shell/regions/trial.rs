@@ -7,7 +7,7 @@ use std::{
 
 use antiphon_admin::{
     Purpose,
-    regions::{RegionList, SignedEntry, Source, Submitted, is_whole_list},
+    regions::{RegionList, SignedEntry, Source, Submitted, can_serve_as_first_list},
 };
 use antiphon_core::{GatewayId, RegionId};
 use antiphon_errors::with_sources;
@@ -28,7 +28,7 @@ impl Shell {
                 "this gateway uses no list: add [[regions.signers]] to its configuration",
             );
         }
-        if !self.core.has_region_list() && !is_whole_list(entries, &self.config.region) {
+        if !self.core.has_region_list() && !can_serve_as_first_list(entries, &self.config.region) {
             return refuse(
                 "this gateway has no list yet, and the first one must be whole and admit its region",
             );
@@ -91,8 +91,10 @@ impl Shell {
         }
         let before = self.core.region_list();
         let after = config.region_list(before.entries().cloned().map(Arc::new));
-        let lapses =
-            |region: &&RegionId| before.member(region).is_some() && after.member(region).is_none();
+        let lapses = |region: &&RegionId| {
+            before.member_description(region).is_some()
+                && after.member_description(region).is_none()
+        };
         let lapsed: Vec<&str> = before.regions().filter(lapses).map(RegionId::as_str).collect();
         (!lapsed.is_empty()).then(|| {
             format!(
@@ -107,7 +109,8 @@ impl Shell {
     pub(crate) fn own_lapse_with(&self, config: &Config) -> Option<String> {
         let (before, region) = (self.core.region_list(), &config.region);
         let after = config.region_list(before.entries().cloned().map(Arc::new));
-        let lapses = after.has_lapsed(region, config.region_entries.as_deref().unwrap_or(&[]));
+        let lapses = after
+            .admission_lacks_signatures(region, config.region_entries.as_deref().unwrap_or(&[]));
         (lapses && self.core.exclusion().is_none()).then(|| {
             format!(
                 "regions.signers: too few of these keys have signed the admission of {region}, so this \
@@ -140,7 +143,8 @@ impl Shell {
         let notary = Notary::new(self.config.fabric.clone(), self.notary.names(), credentials);
         let is_meant = |gateway: &GatewayId, region: &RegionId| {
             let has = |list: &RegionList| {
-                list.member(region).is_some_and(|listed| listed.gateways.contains_key(gateway))
+                list.member_description(region)
+                    .is_some_and(|listed| listed.gateways.contains_key(gateway))
             };
             list.is_removed(region) || (has(self.core.region_list()) && !has(list))
         };

@@ -9,7 +9,7 @@ use super::{
 use crate::{
     Action, Disagreement, GatewayId, LinkId, OrdersMessage, RegionId,
     gateway::{fabric::peer::Peer, parts::view::FabricView},
-    regions::{ListMessage, SignedEntry},
+    regions::{ListComparisonMessage, SignedEntry},
 };
 
 impl Rules {
@@ -115,7 +115,7 @@ impl Rules {
     pub(crate) fn on_list_message(
         &mut self,
         link: LinkId,
-        message: ListMessage,
+        message: ListComparisonMessage,
         view: FabricView<'_>,
         actions: &mut Vec<Action>,
     ) -> Option<(RegionId, Vec<Arc<SignedEntry>>)> {

@@ -14,7 +14,7 @@ use crate::{
     Action, Control, Disagreement, LinkId, OrderEntry, OrderKey, OrdersMessage, RegionId,
     fabric::comparison::{PeerComparison, Replica},
     gateway::fabric::{adverts::sharing::Sharing, links::send, peer::Peer, peers::Peers},
-    regions::{ListMessage, SignedEntry},
+    regions::{ListComparisonMessage, SignedEntry},
 };
 
 /// The comparisons, by link. Limit: one for each link.
@@ -100,7 +100,7 @@ impl Comparisons {
             }
             if changed.contains(&hello.region) {
                 let entries = membership.entries(&hello.region);
-                let message = ListMessage::Entries { key: hello.region.clone(), entries };
+                let message = ListComparisonMessage::Entries { key: hello.region.clone(), entries };
                 self.messages.push(send(link, Control::List(message)));
             }
             if !membership.excludes(&hello.region, &hello.gateway) {
@@ -129,7 +129,7 @@ impl Comparisons {
     pub(crate) fn on_list_message(
         &mut self,
         link: LinkId,
-        message: ListMessage,
+        message: ListComparisonMessage,
         ours: Holdings<'_>,
     ) -> Option<(RegionId, Vec<Arc<SignedEntry>>)> {
         self.change(link, ours, |state| state.list.on_message(message))?

@@ -17,7 +17,7 @@ use crate::{
     Action, Creator, GatewayId, Hello, Incarnation, RegionId,
     fabric::database::Database,
     gateway::fabric::peers::Peers,
-    regions::{Digest, DisputedEntries, ENTRIES_MAX, RegionList, Revoked, SignedEntry},
+    regions::{Digest, ENTRIES_MAX, RegionList, Revoked, SignedEntry, UnverifiedEntriesBySibling},
 };
 
 /// Limit on the entries that are kept for one sibling, in bytes. Further ones have no effect.
@@ -65,14 +65,14 @@ impl Held {
 impl Disputes {
     /// Returns the removals and revocations that the driver has to keep for the next start.
     #[must_use]
-    pub fn stored(&self) -> DisputedEntries {
+    pub fn stored(&self) -> UnverifiedEntriesBySibling {
         let all = self.held.iter().filter(|(_, held)| held.restrictions().next().is_some());
         all.map(|(sibling, held)| (sibling.clone(), held.restrictions().cloned().collect()))
             .collect()
     }
 
     /// Replaces all entries. [`Self::review`] has to follow.
-    pub(crate) fn replace(&mut self, entries: DisputedEntries) {
+    pub(crate) fn replace(&mut self, entries: UnverifiedEntriesBySibling) {
         let held = entries
             .into_iter()
             .map(|(sibling, entries)| (sibling, Held { process: None, entries }));
@@ -125,8 +125,9 @@ impl Disputes {
         let admissions = entries.iter().filter(|signed| signed.is_admission());
         let admission = admissions.max_by_key(|signed| (signed.entry.version, signed.id));
         let is_lifted = |id| admission.is_some_and(|signed| signed.entry.lifts.contains(id));
-        let all =
-            others.chain(entries).filter(|signed| !is_lifted(&signed.id) && !list.knows(signed));
+        let all = others
+            .chain(entries)
+            .filter(|signed| !is_lifted(&signed.id) && !list.has_entry_or_successor(signed));
         let mut bytes = 0;
         let kept = all.take_while(|signed| {
             bytes += signed.sealed.text.len().max(WEIGHT_MIN);
@@ -163,7 +164,8 @@ impl Disputes {
                 held.process = None;
                 held.entries.retain(|signed| !signed.is_admission());
             }
-            held.entries.retain(|signed| list.is_some_and(|list| !list.knows(signed)));
+            held.entries
+                .retain(|signed| list.is_some_and(|list| !list.has_entry_or_successor(signed)));
             !held.entries.is_empty()
         });
 

@@ -6,7 +6,9 @@ use super::{Rules, disputes::Disputes};
 use crate::{
     Action, Config, Endpoint, GatewayId, Hello, LinkId, RegionId,
     gateway::{fabric::peer::Peer, parts::view::FabricView},
-    regions::{DisputedEntries, Exclusion, Merged, RegionList, SignedEntry, Source},
+    regions::{
+        Exclusion, MergeOutcome, RegionList, SignedEntry, Source, UnverifiedEntriesBySibling,
+    },
 };
 
 impl Rules {
@@ -79,7 +81,7 @@ impl Rules {
         from: Option<LinkId>,
         view: FabricView<'_>,
         actions: &mut Vec<Action>,
-    ) -> Merged {
+    ) -> MergeOutcome {
         let merged = self.membership.merge(entries, source, view.config);
         if let Some(hello) = from.and_then(|link| view.peers.at(link)).map(Peer::hello)
             && hello.region == view.me.region
@@ -124,7 +126,7 @@ impl Rules {
     }
 
     /// Replaces the disputed entries. [`Self::review_disputes`] has to follow.
-    pub(crate) fn replace_disputes(&mut self, entries: DisputedEntries) {
+    pub(crate) fn replace_disputes(&mut self, entries: UnverifiedEntriesBySibling) {
         self.membership.replace_disputes(entries);
     }
 }

@@ -13,7 +13,9 @@ use crate::{
     Action, Config, Endpoint, GatewayId, Hello, RegionId,
     fabric::database::Database,
     gateway::fabric::peers::Peers,
-    regions::{DisputedEntries, Exclusion, Merged, RegionList, SignedEntry, Source},
+    regions::{
+        Exclusion, MergeOutcome, RegionList, SignedEntry, Source, UnverifiedEntriesBySibling,
+    },
 };
 
 /// The list of regions, and what follows from it. The list limits all collections.
@@ -73,7 +75,7 @@ impl Membership {
         entries: &[Arc<SignedEntry>],
         source: Source,
         config: &Config,
-    ) -> Merged {
+    ) -> MergeOutcome {
         let merged = self.list.merge(entries.iter().cloned(), source);
         if !merged.changed.is_empty() {
             self.review(config);
@@ -117,7 +119,7 @@ impl Membership {
     }
 
     /// Replaces the disputed entries. [`Self::review_disputes`] has to follow.
-    pub(crate) fn replace_disputes(&mut self, entries: DisputedEntries) {
+    pub(crate) fn replace_disputes(&mut self, entries: UnverifiedEntriesBySibling) {
         self.disputes.replace(entries);
     }
 
@@ -163,13 +165,14 @@ impl Membership {
         // The gateways of a removed region keep their links with each other.
         self.removed.remove(&config.region);
         let is_strict = config.regions.as_ref().is_some_and(|it| !it.unlisted.is_allowed());
-        let members = list.regions().filter(|region| list.member(region).is_some());
+        let members = list.regions().filter(|region| list.member_description(region).is_some());
         self.only = is_strict.then(|| members.chain([&config.region]).cloned().collect());
-        let revoked = list.regions().map(|region| (region.clone(), list.revoked(region).gateways));
+        let revoked =
+            list.regions().map(|region| (region.clone(), list.all_revoked(region).gateways));
         self.revoked = revoked.filter(|(_, names)| !names.is_empty()).collect();
         let mut addresses = BTreeSet::new();
         for region in self.removed.iter().chain(self.revoked.keys()) {
-            let gateways = list.description(region).into_iter().flat_map(|it| &it.gateways);
+            let gateways = list.latest_description(region).into_iter().flat_map(|it| &it.gateways);
             let excluded = gateways.filter(|(name, _)| self.excludes(region, name));
             addresses.extend(excluded.filter_map(|(_, gateway)| gateway.address.clone()));
         }
@@ -178,7 +181,10 @@ impl Membership {
             Some(Exclusion::NoList)
         } else if list.is_removed(&config.region) {
             Some(Exclusion::Removed)
-        } else if list.has_lapsed(&config.region, config.region_entries.as_deref().unwrap_or(&[])) {
+        } else if list.admission_lacks_signatures(
+            &config.region,
+            config.region_entries.as_deref().unwrap_or(&[]),
+        ) {
             Some(Exclusion::Lapsed)
         } else {
             let is_named = self.excludes(&config.region, &config.gateway);

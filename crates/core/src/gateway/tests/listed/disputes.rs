@@ -15,7 +15,7 @@ fn with_sibling() -> Bench {
 fn sibling_sends(bench: &mut Bench, entries: &[&SignedEntry]) -> Vec<Action> {
     let region = entries[0].entry.region.clone();
     let entries = entries.iter().map(|signed| (*signed).clone().into()).collect();
-    let message = Control::List(ListMessage::Entries { key: region, entries });
+    let message = Control::List(ListComparisonMessage::Entries { key: region, entries });
     bench.handle(Event::Link(LinkFact::FromPeer { link: SIBLING, message }))
 }
 
@@ -73,7 +73,7 @@ fn restriction_with_an_invented_key_from_another_region_stops_nothing() {
         assert!(found.is_foreign_list, "it is only a warning");
         assert!(bench.gateway.refuses_entries_of(&found.gateway));
 
-        receive(&mut bench, ListMessage::Offer { keys: Vec::new(), is_whole: true });
+        receive(&mut bench, ListComparisonMessage::Offer { keys: Vec::new(), is_whole: true });
         assert_eq!(
             bench.gateway.rules.disagreements(at(70).mono, bench.gateway.view()),
             [],
@@ -145,7 +145,7 @@ fn gateway_leaves_its_queue_groups_while_its_region_has_lapsed() {
     assert_eq!(bench.gateway.exclusion(), None);
 
     // A list from the configuration does not even keep such an admission.
-    let entries = bench.gateway.region_list().shared(&region("eu"));
+    let entries = bench.gateway.region_list().entries_for_peers(&region("eu"));
     let started = Bench::unlinked(Config { region_entries: Some(entries), ..two });
     assert_eq!(started.gateway.exclusion(), Some(Exclusion::Lapsed));
 }

@@ -2,7 +2,7 @@ use std::ops::Range;
 
 use super::*;
 use crate::regions::{
-    Change, Digest, Merged, Room,
+    Change, Digest, MergeOutcome, Room,
     tests::{ALICE, BOB, apply, described, draft, empty, region, signers},
 };
 
@@ -40,7 +40,7 @@ fn list_with(revocations: impl IntoIterator<Item = Revoked>) -> RegionList {
 /// Revokes as the command does, and returns the mergers.
 fn revoke(list: &mut RegionList, revoked: Revoked) -> Vec<SignedEntry> {
     let new = [entry(list, revoked)];
-    let mergers = list.mergers_for(&region("ap"), &new);
+    let mergers = list.mergers_to_make_room_for(&region("ap"), &new);
     let mergers: Vec<_> = mergers.into_iter().map(|merger| entry(list, merger)).collect();
     assert!(mergers.iter().all(|merger| merger.sealed.text.len() <= ENTRY_BYTES_MAX));
     assert_eq!(list.merge(new.into_iter().chain(mergers.clone()), Source::Untrusted).refused, []);
@@ -48,7 +48,7 @@ fn revoke(list: &mut RegionList, revoked: Revoked) -> Vec<SignedEntry> {
 }
 
 fn assert_catches_up(mut behind: RegionList, list: &RegionList) {
-    assert_eq!(behind.merge(list.shared(&region("ap")), Source::Untrusted).refused, []);
+    assert_eq!(behind.merge(list.entries_for_peers(&region("ap")), Source::Untrusted).refused, []);
     assert!(behind == *list, "the lists differ");
 }
 
@@ -60,7 +60,7 @@ fn merging_waits_until_the_list_is_full() {
 
     assert_eq!(revoke(&mut list, user(1)).len(), 1);
 
-    assert!(list.shared(&region("ap")).iter().any(|signed| signed.is_merger()));
+    assert!(list.entries_for_peers(&region("ap")).iter().any(|signed| signed.is_merger()));
 }
 
 #[test]
@@ -70,9 +70,9 @@ fn merged_entries_stay_revoked_and_do_not_return() {
 
     revoke(&mut list, night(512));
 
-    assert_eq!(list.revoked(&region("ap")), crl(0..513));
-    assert!(full.entries().all(|old| list.knows(old)));
-    assert_eq!(list.merge(full.entries().cloned(), Source::Trusted), Merged::default());
+    assert_eq!(list.all_revoked(&region("ap")), crl(0..513));
+    assert!(full.entries().all(|old| list.has_entry_or_successor(old)));
+    assert_eq!(list.merge(full.entries().cloned(), Source::Trusted), MergeOutcome::default());
     assert_catches_up(full, &list);
 }
 
@@ -91,34 +91,37 @@ fn merger_leaves_out_lifted_entries_and_those_of_withdrawn_keys() {
     apply(&mut list, "ap", Change::Reinstate([lifted.id].into()), ALICE);
     apply(&mut list, "ap", Change::Revoke(night(11)), BOB);
     list.set_signers(signers(&[ALICE], 1));
-    assert_eq!(list.batches(&region("ap"))[0].merger().serials, crl(0..10).serials);
+    assert_eq!(list.plan_mergers(&region("ap"))[0].merged_revocation().serials, crl(0..10).serials);
 }
 
 #[test]
 fn certificate_of_a_lifted_merger_can_be_revoked_again() {
     let mut list = list_with((0..10).map(night));
-    let merger = list.batches(&region("ap"))[0].merger();
+    let merger = list.plan_mergers(&region("ap"))[0].merged_revocation();
     let merger = apply(&mut list, "ap", Change::Revoke(merger), ALICE);
     apply(&mut list, "ap", Change::Reinstate([merger.id].into()), ALICE);
     revoke(&mut list, night(3));
-    assert_eq!(list.revoked(&region("ap")), night(3));
+    assert_eq!(list.all_revoked(&region("ap")), night(3));
 }
 
 #[test]
 fn single_certificates_are_merged_only_if_crls_free_too_little() {
     let mut mixed = list_with((0..500).map(user).chain((0..12).map(night)));
     revoke(&mut mixed, user(500));
-    assert_eq!(mixed.revocations(&region("ap")).count(), 502);
+    assert_eq!(mixed.active_revocations(&region("ap")).count(), 502);
 
     let mut users = list_with((0..512).map(user));
     revoke(&mut users, night(0));
-    assert_eq!(users.revoked(&region("ap")).keys.len(), 512);
+    assert_eq!(users.all_revoked(&region("ap")).keys.len(), 512);
 }
 
 #[test]
 fn users_are_revoked_in_a_list_that_large_crls_have_filled() {
     let mut list = list_with((0..12).map(|part| crl(part * 2025..(part + 1) * 2025)));
-    assert_eq!(list.room(&region("ap")), Room { used: Room::FULL, merged: Room::FULL });
+    assert_eq!(
+        list.revocation_space_usage(&region("ap")),
+        Room { used: Room::FULL, merged: Room::FULL }
+    );
     for number in 0..100 {
         revoke(&mut list, user(number));
     }
@@ -128,10 +131,10 @@ fn users_are_revoked_in_a_list_that_large_crls_have_filled() {
 #[test]
 fn lifted_entries_free_their_room_when_their_key_is_replaced() {
     let mut list = list_with((0..12).map(|part| crl(part * 2025..(part + 1) * 2025)));
-    let all = list.revocations(&region("ap")).map(|signed| signed.id).collect();
+    let all = list.active_revocations(&region("ap")).map(|signed| signed.id).collect();
     apply(&mut list, "ap", Change::Reinstate(all), BOB);
     list.set_signers(signers(&[BOB], 1));
-    assert_eq!(list.room(&region("ap")), Room::default());
+    assert_eq!(list.revocation_space_usage(&region("ap")), Room::default());
 }
 
 mod long {
@@ -149,8 +152,8 @@ mod long {
             }
         }
 
-        assert_eq!(list.revoked(&region("ap")), crl(0..NIGHTS));
-        let room = list.room(&region("ap"));
+        assert_eq!(list.all_revoked(&region("ap")), crl(0..NIGHTS));
+        let room = list.revocation_space_usage(&region("ap"));
         assert!(room.merged < 50, "{room:?}");
         revoke(&mut list, user(1));
         for behind in switched_off {

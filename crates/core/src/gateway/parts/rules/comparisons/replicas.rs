@@ -28,11 +28,11 @@ impl Replica for Membership {
     }
 
     fn checksum(&self, region: &RegionId) -> Option<u64> {
-        self.list().checksum(region)
+        self.list().checksum_for_peers(region)
     }
 
     fn entries(&self, region: &RegionId) -> Vec<Self::Entry> {
-        self.list().shared(region)
+        self.list().entries_for_peers(region)
     }
 
     fn size(entry: &Self::Entry) -> usize {
