@@ -59,26 +59,26 @@ pub(crate) trait Replica {
 
     /// Returns false while this gateway does not have a complete set of entries. It then sends
     /// neither a checksum nor a full offer.
-    fn is_whole(&self) -> bool;
+    fn has_complete_set(&self) -> bool;
     fn keys(&self) -> impl Iterator<Item = &Self::Key>;
     /// Returns a checksum of the entries with this key, or `None` if there are none.
     fn checksum(&self, key: &Self::Key) -> Option<u64>;
     /// Returns true if the peer's entries with this key and checksum would add nothing to ours.
-    fn has(&self, key: &Self::Key, checksum: u64) -> bool {
+    fn already_has(&self, key: &Self::Key, checksum: u64) -> bool {
         self.checksum(key) == Some(checksum)
     }
     fn entries(&self, key: &Self::Key) -> Vec<Self::Entry>;
     /// Returns the approximate size of an entry, in bytes.
-    fn size(entry: &Self::Entry) -> usize;
+    fn entry_bytes(entry: &Self::Entry) -> usize;
 }
 
-type Message<R> = ComparisonMessage<<R as Replica>::Key, <R as Replica>::Entry>;
+type ReplicaMessage<R> = ComparisonMessage<<R as Replica>::Key, <R as Replica>::Entry>;
 
 /// The state of the comparison with one peer. Call [`Self::poll`] after each change, to get the
 /// messages to send.
 #[derive(Debug)]
 pub(crate) struct PeerComparison<K> {
-    peer: PeerState,
+    peer: PeerSyncState,
     /// The last summary that this gateway has sent, if any. The inner value is `None` if our
     /// entries were not complete.
     sent: Option<Option<u64>>,
@@ -101,7 +101,7 @@ pub(crate) struct PeerComparison<K> {
 
 /// This gateway's knowledge of the peer's entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum PeerState {
+enum PeerSyncState {
     /// The peer has sent no summary. It uses no list, or its release exchanges no orders.
     Silent,
     /// The peer has sent this summary, which is not yet compared with ours.
@@ -129,7 +129,7 @@ struct MissingEntries {
 impl<K> Default for PeerComparison<K> {
     fn default() -> Self {
         Self {
-            peer: PeerState::Silent,
+            peer: PeerSyncState::Silent,
             sent: None,
             is_summary_due: false,
             is_offer_due: false,
@@ -145,51 +145,51 @@ impl<K> Default for PeerComparison<K> {
 impl<K: Clone + Ord> PeerComparison<K> {
     /// Returns true if the peer takes part in the comparison, which its first summary or full offer
     /// shows.
-    pub(crate) fn is_open(&self) -> bool {
-        self.peer != PeerState::Silent
+    pub(crate) fn peer_takes_part(&self) -> bool {
+        self.peer != PeerSyncState::Silent
     }
 
     /// Returns true if this gateway waits for nothing from the peer.
-    pub(crate) fn is_done(&self) -> bool {
+    pub(crate) fn awaits_nothing_from_peer(&self) -> bool {
         let is_known = match self.peer {
-            PeerState::Silent | PeerState::Equal | PeerState::Offered => true,
-            PeerState::Summarised(_) | PeerState::Differs => false,
+            PeerSyncState::Silent | PeerSyncState::Equal | PeerSyncState::Offered => true,
+            PeerSyncState::Summarised(_) | PeerSyncState::Differs => false,
         };
-        is_known && self.offered.is_empty() && !self.is_fetching()
+        is_known && self.offered.is_empty() && !self.awaits_requested_entries()
     }
 
     /// Returns true if the peer has offered all its entries, and they have arrived.
     pub(crate) fn has_fetched_all(&self) -> bool {
-        self.peer == PeerState::Offered && self.is_done()
+        self.peer == PeerSyncState::Offered && self.awaits_nothing_from_peer()
     }
 
     /// Returns true if the peer has entries that this gateway has refused.
-    pub(crate) fn has_refused(&self) -> bool {
+    pub(crate) fn has_refused_entries(&self) -> bool {
         self.missing.values().any(|entries| entries.refusal.is_some())
     }
 
     /// Starts or restarts the comparison. The peer offers all its entries if our summary differs
     /// from its own.
-    pub(crate) fn start(&mut self) {
+    pub(crate) fn schedule_summary(&mut self) {
         self.is_summary_due = true;
         // On a restart, the peer does not send its summary again, which is what normally triggers
         // our offer. It still expects an offer if the summaries differ.
         if self.sent.is_some() {
-            self.offer_all();
+            self.schedule_full_offer();
         }
     }
 
     /// Offers all our entries.
-    pub(crate) fn offer_all(&mut self) {
-        self.is_offer_due |= self.is_open();
+    pub(crate) fn schedule_full_offer(&mut self) {
+        self.is_offer_due |= self.peer_takes_part();
     }
 
     /// Offers the entries with these keys.
-    pub(crate) fn offer<'a>(&mut self, keys: impl IntoIterator<Item = &'a K>)
+    pub(crate) fn schedule_offer_of<'a>(&mut self, keys: impl IntoIterator<Item = &'a K>)
     where
         K: 'a,
     {
-        if self.is_open() {
+        if self.peer_takes_part() {
             self.changed.extend(keys.into_iter().cloned());
         }
     }
@@ -200,13 +200,13 @@ impl<K: Clone + Ord> PeerComparison<K> {
         message: ComparisonMessage<K, E>,
     ) -> Option<(K, Vec<E>)> {
         match message {
-            ComparisonMessage::Summary(theirs) => self.peer = PeerState::Summarised(theirs),
+            ComparisonMessage::Summary(theirs) => self.peer = PeerSyncState::Summarised(theirs),
             ComparisonMessage::Offer { keys, is_whole } => {
                 if is_whole {
                     // The peer's summary may still be waiting for the budget. Its state is
                     // overwritten here, so our own offer must be scheduled now.
-                    self.is_offer_due |= matches!(self.peer, PeerState::Summarised(_));
-                    self.peer = PeerState::Offered;
+                    self.is_offer_due |= matches!(self.peer, PeerSyncState::Summarised(_));
+                    self.peer = PeerSyncState::Offered;
                     // Stop retrying the keys that the peer no longer has. Open requests stay,
                     // because the peer answers every request.
                     let has: BTreeSet<&K> = keys.iter().map(|(key, _)| key).collect();
@@ -227,7 +227,7 @@ impl<K: Clone + Ord> PeerComparison<K> {
 
     /// Records that the entries with a key have arrived. `refusal` is the reason if this gateway
     /// has refused one of them.
-    pub(crate) fn on_merged(&mut self, key: K, refusal: Option<String>, now: Duration) {
+    pub(crate) fn on_entries_merged(&mut self, key: K, refusal: Option<String>, now: Duration) {
         let known = self.missing.remove(&key);
         if refusal.is_some() && self.missing.len() < MISSING_MAX {
             let (checksum, since) =
@@ -239,40 +239,44 @@ impl<K: Clone + Ord> PeerComparison<K> {
     }
 
     /// Returns the messages that are due.
-    pub(crate) fn poll<R: Replica<Key = K>>(&mut self, ours: &R, now: Duration) -> Vec<Message<R>> {
+    pub(crate) fn take_due_messages<R: Replica<Key = K>>(
+        &mut self,
+        ours: &R,
+        now: Duration,
+    ) -> Vec<ReplicaMessage<R>> {
         let mut messages = Vec::new();
-        if self.has_summary_work() && self.next_answer_at() <= now {
-            self.spend(SUMMARY_COST, now);
-            self.summarise(ours, &mut messages);
+        if self.is_summary_or_offer_pending() && self.budget_available_at() <= now {
+            self.charge_peer_budget(SUMMARY_COST, now);
+            self.push_due_summary_and_offer(ours, &mut messages);
         }
-        let keys = checksums(ours, std::mem::take(&mut self.changed).iter());
+        let keys = keys_with_checksums(ours, std::mem::take(&mut self.changed).iter());
         if !keys.is_empty() {
             messages.push(ComparisonMessage::Offer { keys, is_whole: false });
         }
-        while self.next_answer_at() <= now
+        while self.budget_available_at() <= now
             && let Some(key) = self.requested_by_peer.pop_first()
         {
             let entries = ours.entries(&key);
-            let bytes: usize = entries.iter().map(R::size).sum();
-            self.spend(ENTRIES_COST + Duration::from_micros(bytes as u64), now);
+            let bytes: usize = entries.iter().map(R::entry_bytes).sum();
+            self.charge_peer_budget(ENTRIES_COST + Duration::from_micros(bytes as u64), now);
             messages.push(ComparisonMessage::Entries { key, entries });
         }
-        let wanted = self.next_wanted(ours, now);
+        let wanted = self.take_keys_to_request(ours, now);
         messages.extend((!wanted.is_empty()).then_some(ComparisonMessage::Want(wanted)));
         messages
     }
 
     /// Returns when [`Self::poll`] next has work, if nothing happens before.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        let waits = self.has_summary_work() || !self.requested_by_peer.is_empty();
+        let waits = self.is_summary_or_offer_pending() || !self.requested_by_peer.is_empty();
         let retry = self.missing.values().filter_map(|entries| entries.retry_at).min();
-        let retry = retry.filter(|_| !self.is_fetching());
-        retry.into_iter().chain(waits.then(|| self.next_answer_at())).min()
+        let retry = retry.filter(|_| !self.awaits_requested_entries());
+        retry.into_iter().chain(waits.then(|| self.budget_available_at())).min()
     }
 
     /// Returns the keys whose entries have been missing for [`FAULT_AFTER`] or longer, each with the
     /// reason.
-    pub(crate) fn differences<'a, R: Replica<Key = K>>(
+    pub(crate) fn long_missing_entries<'a, R: Replica<Key = K>>(
         &'a self,
         ours: &'a R,
         now: Duration,
@@ -288,50 +292,56 @@ impl<K: Clone + Ord> PeerComparison<K> {
         })
     }
 
-    fn has_summary_work(&self) -> bool {
-        self.is_summary_due || self.is_offer_due || matches!(self.peer, PeerState::Summarised(_))
+    fn is_summary_or_offer_pending(&self) -> bool {
+        self.is_summary_due
+            || self.is_offer_due
+            || matches!(self.peer, PeerSyncState::Summarised(_))
     }
 
-    fn is_fetching(&self) -> bool {
+    fn awaits_requested_entries(&self) -> bool {
         self.missing.values().any(|entries| entries.retry_at.is_none())
     }
 
     /// Returns the time from which the peer's budget allows another answer.
-    fn next_answer_at(&self) -> Duration {
+    fn budget_available_at(&self) -> Duration {
         self.budget_full_at.saturating_sub(BUDGET)
     }
 
-    fn spend(&mut self, cost: Duration, now: Duration) {
+    fn charge_peer_budget(&mut self, cost: Duration, now: Duration) {
         self.budget_full_at = self.budget_full_at.max(now) + cost;
     }
 
     /// Compares the peer's summary with ours, and adds our summary and our full offer to `messages`
     /// if they are due.
-    fn summarise<R: Replica<Key = K>>(&mut self, ours: &R, messages: &mut Vec<Message<R>>) {
-        let keys = checksums(ours, ours.keys());
+    fn push_due_summary_and_offer<R: Replica<Key = K>>(
+        &mut self,
+        ours: &R,
+        messages: &mut Vec<ReplicaMessage<R>>,
+    ) {
+        let keys = keys_with_checksums(ours, ours.keys());
         let bytes: Vec<u8> = keys.iter().flat_map(|(_, sum)| sum.to_be_bytes()).collect();
-        let summary = ours.is_whole().then(|| fnv1a(&bytes));
-        if let PeerState::Summarised(theirs) = self.peer {
+        let summary = ours.has_complete_set().then(|| fnv1a(&bytes));
+        if let PeerSyncState::Summarised(theirs) = self.peer {
             self.is_offer_due |= theirs != summary;
             // The two sets are equal now, but the peer has seen an older summary of ours. Without
             // the new one, it would wait for an offer that never comes.
             self.is_summary_due |=
                 theirs == summary && self.sent.is_some_and(|sent| sent != summary);
             let has_nothing = theirs.is_none() || theirs == summary || Some(theirs) == self.sent;
-            self.peer = if has_nothing { PeerState::Equal } else { PeerState::Differs };
+            self.peer = if has_nothing { PeerSyncState::Equal } else { PeerSyncState::Differs };
         }
         if std::mem::take(&mut self.is_summary_due) {
             self.sent = Some(summary);
             messages.push(ComparisonMessage::Summary(summary));
         }
-        if std::mem::take(&mut self.is_offer_due) && ours.is_whole() {
+        if std::mem::take(&mut self.is_offer_due) && ours.has_complete_set() {
             messages.push(ComparisonMessage::Offer { keys, is_whole: true });
         }
     }
 
     /// Returns the next keys to request, unless a request is open.
-    fn next_wanted<R: Replica<Key = K>>(&mut self, ours: &R, now: Duration) -> Vec<K> {
-        if self.is_fetching() {
+    fn take_keys_to_request<R: Replica<Key = K>>(&mut self, ours: &R, now: Duration) -> Vec<K> {
+        if self.awaits_requested_entries() {
             return Vec::new();
         }
         let due = self.missing.iter_mut().filter(|(_, entries)| entries.retry_at <= Some(now));
@@ -344,7 +354,7 @@ impl<K: Clone + Ord> PeerComparison<K> {
             && let Some((key, checksum)) = self.offered.pop_first()
         {
             let known = self.missing.remove(&key);
-            if ours.has(&key, checksum) {
+            if ours.already_has(&key, checksum) {
                 continue;
             }
             let (since, refusal) =
@@ -358,7 +368,7 @@ impl<K: Clone + Ord> PeerComparison<K> {
     }
 }
 
-fn checksums<'a, R: Replica<Key: 'a>>(
+fn keys_with_checksums<'a, R: Replica<Key: 'a>>(
     ours: &R,
     keys: impl Iterator<Item = &'a R::Key>,
 ) -> Vec<(R::Key, u64)> {

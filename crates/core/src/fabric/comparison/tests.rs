@@ -8,7 +8,7 @@ impl Replica for Numbers {
     type Key = u16;
     type Entry = u32;
 
-    fn is_whole(&self) -> bool {
+    fn has_complete_set(&self) -> bool {
         true
     }
 
@@ -24,7 +24,7 @@ impl Replica for Numbers {
         self.0.get(key).into_iter().flatten().copied().collect()
     }
 
-    fn size(number: &u32) -> usize {
+    fn entry_bytes(number: &u32) -> usize {
         *number as usize
     }
 }
@@ -42,20 +42,20 @@ impl End {
         for (key, number) in numbers {
             end.numbers.0.entry(key).or_default().insert(number);
         }
-        end.comparison.start();
+        end.comparison.schedule_summary();
         end
     }
 
-    fn receive(&mut self, message: Message<Numbers>, now: Duration) {
+    fn receive(&mut self, message: ReplicaMessage<Numbers>, now: Duration) {
         let Some((key, entries)) = self.comparison.on_message(message) else { return };
         if !self.refuses {
             self.numbers.0.entry(key).or_default().extend(entries);
         }
-        self.comparison.on_merged(key, self.refuses.then(|| "refused".to_owned()), now);
+        self.comparison.on_entries_merged(key, self.refuses.then(|| "refused".to_owned()), now);
     }
 
     fn differences(&self, second: u64) -> usize {
-        self.comparison.differences(&self.numbers, Duration::from_secs(second)).count()
+        self.comparison.long_missing_entries(&self.numbers, Duration::from_secs(second)).count()
     }
 }
 
@@ -63,7 +63,10 @@ impl End {
 fn exchange(a: &mut End, b: &mut End, second: u64) -> usize {
     let (now, mut sent) = (Duration::from_secs(second), 0);
     loop {
-        let (to_b, to_a) = (a.comparison.poll(&a.numbers, now), b.comparison.poll(&b.numbers, now));
+        let (to_b, to_a) = (
+            a.comparison.take_due_messages(&a.numbers, now),
+            b.comparison.take_due_messages(&b.numbers, now),
+        );
         if to_a.is_empty() && to_b.is_empty() {
             return sent;
         }
@@ -84,7 +87,7 @@ proptest::proptest! {
         exchange(&mut a, &mut b, 0);
         for end in [&a, &b] {
             assert_eq!(end.numbers, all);
-            assert!(end.comparison.is_done() && end.comparison.next_deadline().is_none());
+            assert!(end.comparison.awaits_nothing_from_peer() && end.comparison.next_deadline().is_none());
         }
     }
 }
@@ -99,9 +102,9 @@ fn second_summary_of_one_end_leaves_nobody_waiting() {
     let (mut a, mut b) = (End::with([(1, 1)]), End::with([(1, 1)]));
     exchange(&mut a, &mut b, 0);
     a.numbers.0.insert(2, [2].into());
-    a.comparison.start();
+    a.comparison.schedule_summary();
     exchange(&mut a, &mut b, 1);
-    assert!(a.comparison.is_done() && b.comparison.is_done());
+    assert!(a.comparison.awaits_nothing_from_peer() && b.comparison.awaits_nothing_from_peer());
     assert_eq!(a.numbers, b.numbers);
 }
 
@@ -122,8 +125,8 @@ fn refused_entries_are_a_difference_after_a_minute_and_are_tried_again() {
 fn unanswered_request_is_a_difference() {
     let mut end = End::with([]);
     end.receive(ComparisonMessage::Offer { keys: vec![(1, 7)], is_whole: true }, Duration::ZERO);
-    end.comparison.poll(&end.numbers, Duration::ZERO);
-    assert!(!end.comparison.is_done());
+    end.comparison.take_due_messages(&end.numbers, Duration::ZERO);
+    assert!(!end.comparison.awaits_nothing_from_peer());
     assert_eq!(end.differences(60), 1);
 }
 
@@ -134,7 +137,7 @@ fn flood_of_requests_is_answered_at_a_megabyte_a_second() {
         let now = Duration::from_secs(second);
         let flood = (0..1000).flat_map(|_| {
             end.receive(ComparisonMessage::Want(vec![1]), now);
-            end.comparison.poll(&end.numbers, now)
+            end.comparison.take_due_messages(&end.numbers, now)
         });
         flood.filter(|message| matches!(message, ComparisonMessage::Entries { .. })).count()
     };

@@ -63,28 +63,28 @@ impl Comparisons {
     /// Begins to compare the lists on a new link, and forgets the links that are gone.
     pub(crate) fn begin_list(&mut self, link: LinkId, ours: Holdings<'_>) {
         self.links.retain(|link, _| ours.peers.at(*link).is_some());
-        self.change(link, ours, |state| state.list.start());
+        self.change(link, ours, |state| state.list.schedule_summary());
     }
 
     /// Compares the orders with a peer that has sent a digest. Only then does this gateway know
     /// whether the peer names spokes, whose orders the link leaves out.
     pub(crate) fn begin_orders(&mut self, link: LinkId, ours: Holdings<'_>) {
-        self.change(link, ours, |state| state.orders.start());
+        self.change(link, ours, |state| state.orders.schedule_summary());
     }
 
     /// Compares the lists again on all links, because entries that were refused may count now.
     pub(crate) fn repeat_lists(&mut self, ours: Holdings<'_>) {
         self.change_all(ours, |state| {
-            state.list.start();
-            state.list.offer_all();
+            state.list.schedule_summary();
+            state.list.schedule_full_offer();
         });
     }
 
     /// Compares the orders again on all links, because trust or the clock has changed.
     pub(crate) fn repeat_orders(&mut self, ours: Holdings<'_>) {
         self.change_all(ours, |state| {
-            if state.orders.is_open() {
-                state.orders.start();
+            if state.orders.peer_takes_part() {
+                state.orders.schedule_summary();
             }
         });
     }
@@ -95,7 +95,7 @@ impl Comparisons {
         let membership = &ours.rules.membership;
         for link in ours.peers.current_links() {
             let Some(hello) = ours.peers.at(link).map(Peer::hello) else { continue };
-            if !self.links.get(&link).is_some_and(|state| state.list.is_open()) {
+            if !self.links.get(&link).is_some_and(|state| state.list.peer_takes_part()) {
                 continue;
             }
             if changed.contains(&hello.region) {
@@ -104,20 +104,20 @@ impl Comparisons {
                 self.messages.push(send(link, Control::List(message)));
             }
             if !membership.excludes(&hello.region, &hello.gateway) {
-                self.change(link, ours, |state| state.list.offer(changed));
+                self.change(link, ours, |state| state.list.schedule_offer_of(changed));
             }
         }
     }
 
     pub(crate) fn offer_orders(&mut self, changed: &[OrderKey], ours: Holdings<'_>) {
         if !changed.is_empty() {
-            self.change_all(ours, |state| state.orders.offer(changed));
+            self.change_all(ours, |state| state.orders.schedule_offer_of(changed));
         }
     }
 
     /// Sends an order of our operator to all peers. An offer would take another round trip.
     pub(crate) fn send_orders(&mut self, key: &OrderKey, ours: Holdings<'_>) {
-        for (link, _) in self.links.iter().filter(|(_, state)| state.orders.is_open()) {
+        for (link, _) in self.links.iter().filter(|(_, state)| state.orders.peer_takes_part()) {
             let Some(peer) = ours.peers.at(*link) else { continue };
             let entries = ours.orders_for(peer).entries(key);
             let message = OrdersMessage::Entries { key: key.clone(), entries };
@@ -137,7 +137,7 @@ impl Comparisons {
 
     pub(crate) fn on_list_merged(&mut self, arrived: Arrived<RegionId>, ours: Holdings<'_>) {
         let Arrived { link, key, refusal } = arrived;
-        self.change(link, ours, |state| state.list.on_merged(key, refusal, ours.now));
+        self.change(link, ours, |state| state.list.on_entries_merged(key, refusal, ours.now));
     }
 
     /// Handles a message. Returns the orders in it, for which [`Self::on_orders_merged`] must follow.
@@ -152,7 +152,7 @@ impl Comparisons {
 
     pub(crate) fn on_orders_merged(&mut self, arrived: Arrived<OrderKey>, ours: Holdings<'_>) {
         let Arrived { link, key, refusal } = arrived;
-        self.change(link, ours, |state| state.orders.on_merged(key, refusal, ours.now));
+        self.change(link, ours, |state| state.orders.on_entries_merged(key, refusal, ours.now));
     }
 
     /// Sends the answers that peers had to wait for, and requests refused entries again.
@@ -169,7 +169,7 @@ impl Comparisons {
 
     /// Returns true if the peer on a link has entries of the list that this gateway has refused.
     pub(crate) fn refuses_list(&self, link: LinkId) -> bool {
-        self.links.get(&link).is_some_and(|state| state.list.has_refused())
+        self.links.get(&link).is_some_and(|state| state.list.has_refused_entries())
     }
 
     /// Returns true if this gateway has all orders and entries that a linked peer had for it.
@@ -178,7 +178,8 @@ impl Comparisons {
         // The peer's summaries precede its answer to our digest.
         peer.is_synchronised()
             && state.is_some_and(|state| {
-                state.orders.is_done() && (!ours.uses_list || state.list.is_done())
+                state.orders.awaits_nothing_from_peer()
+                    && (!ours.uses_list || state.list.awaits_nothing_from_peer())
             })
     }
 
@@ -210,12 +211,12 @@ impl Comparisons {
         let result = change(state);
         let mut list_due = None;
         if ours.uses_list {
-            let list = state.list.poll(&ours.rules.membership, ours.now);
+            let list = state.list.take_due_messages(&ours.rules.membership, ours.now);
             self.messages
                 .extend(list.into_iter().map(|message| send(link, Control::List(message))));
             list_due = state.list.next_deadline();
         }
-        let orders = state.orders.poll(&ours.orders_for(peer), ours.now);
+        let orders = state.orders.take_due_messages(&ours.orders_for(peer), ours.now);
         self.messages
             .extend(orders.into_iter().map(|message| send(link, Control::Orders(message))));
         self.due = [self.due, list_due, state.orders.next_deadline()].into_iter().flatten().min();
@@ -235,7 +236,7 @@ impl LinkComparisons {
     fn disagreement(&self, peer: &Peer, ours: Holdings<'_>) -> Option<Disagreement> {
         let mut lacking = Vec::new();
         if ours.uses_list {
-            let regions = self.list.differences(&ours.rules.membership, ours.now);
+            let regions = self.list.long_missing_entries(&ours.rules.membership, ours.now);
             lacking.extend(
                 regions.map(|(region, why)| (format!("a list entry of region {region}"), why)),
             );
@@ -243,7 +244,9 @@ impl LinkComparisons {
         let of_list = lacking.len();
         let orders = ours.orders_for(peer);
         lacking.extend(
-            self.orders.differences(&orders, ours.now).map(|(key, why)| (key.to_string(), why)),
+            self.orders
+                .long_missing_entries(&orders, ours.now)
+                .map(|(key, why)| (key.to_string(), why)),
         );
         let ((about, reason), others) = lacking.split_first()?;
         Some(Disagreement {

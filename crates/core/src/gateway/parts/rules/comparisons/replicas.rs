@@ -19,7 +19,7 @@ impl Replica for Membership {
     /// The entries of one region can be large, so few regions are requested at a time.
     const WINDOW: usize = 16;
 
-    fn is_whole(&self) -> bool {
+    fn has_complete_set(&self) -> bool {
         self.has_list()
     }
 
@@ -35,7 +35,7 @@ impl Replica for Membership {
         self.list().entries_for_peers(region)
     }
 
-    fn size(entry: &Self::Entry) -> usize {
+    fn entry_bytes(entry: &Self::Entry) -> usize {
         entry.sealed.text.len()
     }
 }
@@ -62,7 +62,7 @@ impl Replica for OrdersFor<'_> {
     type Key = OrderKey;
     type Entry = OrderEntry;
 
-    fn is_whole(&self) -> bool {
+    fn has_complete_set(&self) -> bool {
         true
     }
 
@@ -76,7 +76,7 @@ impl Replica for OrdersFor<'_> {
 
     /// A renewal also replaces the links, on which peers then offer the signatures that they still
     /// have. Fetching these would double the traffic.
-    fn has(&self, key: &OrderKey, checksum: u64) -> bool {
+    fn already_has(&self, key: &OrderKey, checksum: u64) -> bool {
         [self.checksum(key), self.store.checksum_before_renewal(key)].contains(&Some(checksum))
     }
 
@@ -84,7 +84,7 @@ impl Replica for OrdersFor<'_> {
         self.shared(key).map(|(entry, _)| entry.clone()).collect()
     }
 
-    fn size(entry: &OrderEntry) -> usize {
+    fn entry_bytes(entry: &OrderEntry) -> usize {
         counted_bytes(entry)
     }
 }
