@@ -126,7 +126,7 @@ impl Database {
     /// Changes the limit on gateways. Adverts beyond a lower limit stay until room is needed.
     pub(crate) fn set_limit(&mut self, gateways_max: usize) {
         self.gateways_max = gateways_max;
-        self.roster.set_limit(gateways_max);
+        self.roster.set_regions_max(gateways_max);
         self.keys.set_limit(gateways_max);
     }
 
@@ -256,7 +256,7 @@ impl Database {
     /// Returns the spokes of other hubs. The topology of a hub lists only its links with other regions.
     pub(crate) fn review_sites(&mut self) -> BTreeSet<RegionId> {
         let mut roster = std::mem::take(&mut self.roster);
-        let sites = roster.review_sites(|site, hub| {
+        let sites = roster.recompute_sites_of_other_hubs(|site, hub| {
             let mut topologies = self.gateways_of(hub).filter_map(|it| self.topology(it));
             topologies
                 .any(|(_, it)| self.gateways_of(site).any(|to| it.adjacencies.contains_key(to)))

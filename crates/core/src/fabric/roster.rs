@@ -31,8 +31,8 @@ use std::{
     time::Duration,
 };
 
-use self::roles::Roles;
-pub(crate) use self::roles::SpokeConduct;
+pub(crate) use self::roles::AllegedSpokeBehaviour;
+use self::roles::RegionRoles;
 use crate::{
     Absence, AbsenceCause, AdvertDraft, Config, ExpectedRegion, GatewayId, Now, Offer, RegionId,
     Spokes, model::expiring_map::ExpiringMap,
@@ -53,7 +53,7 @@ const OUTAGE_SPAN: Duration = Duration::from_secs(60);
 pub(crate) const LINKED_AFTER: Duration = Duration::from_secs(10);
 
 /// The absences that other hubs advertise for their spokes.
-type ClaimedAbsences = BTreeMap<RegionId, Absence>;
+type AbsencesReportedByHubs = BTreeMap<RegionId, Absence>;
 
 /// The regions that this gateway expects to reach.
 ///
@@ -66,11 +66,11 @@ pub(crate) struct Roster {
     /// The regions that an operator has just forgotten, each with the date of its last advert.
     /// Peers still have those adverts, which must not bring the region back.
     forgotten: ExpiringMap<RegionId, Option<Duration>>,
-    roles: Roles,
+    roles: RegionRoles,
     /// The start of an outage in which this hub has lost all its sites, since 1970-01-01 UTC.
-    outage: Option<Duration>,
+    outage_start: Option<Duration>,
     /// The time at which [`Self::review`] is due, even if no route changes.
-    due: Option<Duration>,
+    recompute_at: Option<Duration>,
 }
 
 /// The roster's knowledge of one region. See [`ExpectedRegion`], its stored form, for the fields
@@ -126,7 +126,7 @@ impl Roster {
         Self { regions_max, ..Self::default() }
     }
 
-    pub(super) fn set_limit(&mut self, regions_max: usize) {
+    pub(super) fn set_regions_max(&mut self, regions_max: usize) {
         self.regions_max = regions_max;
     }
 
@@ -139,16 +139,16 @@ impl Roster {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        self.due
+        self.recompute_at
     }
 
-    pub(crate) fn wake(&mut self, now: Duration) {
-        self.due = Some(now);
+    pub(crate) fn schedule_recompute(&mut self, now: Duration) {
+        self.recompute_at = Some(now);
     }
 
     /// Stores the gateways and the offer that a region advertises. Returns true if none of its
     /// gateways was known before.
-    pub(crate) fn on_advertised(&mut self, region: &RegionId, new: RosterEntry) -> bool {
+    pub(crate) fn on_region_advertised(&mut self, region: &RegionId, new: RosterEntry) -> bool {
         if new.gateways.is_empty() {
             return false;
         }
@@ -162,30 +162,30 @@ impl Roster {
     }
 
     /// Records that a link from a region was refused, which shows that the region is running.
-    pub(crate) fn on_refused(&mut self, region: &RegionId, now: Duration) {
+    pub(crate) fn on_link_refused(&mut self, region: &RegionId, now: Duration) {
         let Some(expected) = self.get_or_insert(region) else { return };
         if std::mem::replace(&mut expected.refused_until, now + REFUSED_FOR) <= now {
-            self.wake(now);
+            self.schedule_recompute(now);
         }
     }
 
     /// Removes a region at an operator's request. During `time`, its adverts up to the date
     /// `newest` do not bring it back.
-    pub(crate) fn forget(
+    pub(crate) fn forget_region(
         &mut self,
         region: RegionId,
         newest: Option<Duration>,
         time: Range<Duration>,
     ) {
         self.forgotten.expire(time.start);
-        self.roles.forget(&region);
+        self.roles.forget_if_data_centre(&region);
         if self.regions.remove(&region).is_some() {
             self.forgotten.insert(region, newest, time.end);
         }
     }
 
     /// Returns true if an advert is left over from a region that was forgotten.
-    pub(crate) fn has_forgotten(&self, draft: &AdvertDraft, now: Duration) -> bool {
+    pub(crate) fn is_from_forgotten_region(&self, draft: &AdvertDraft, now: Duration) -> bool {
         self.forgotten.get(&draft.region, now).is_some_and(|newest| draft.made <= *newest)
     }
 
@@ -201,13 +201,15 @@ impl Roster {
         &mut self,
         region: &RegionId,
         hub: RegionId,
-        conduct: SpokeConduct,
+        conduct: AllegedSpokeBehaviour,
     ) {
         let Some(expected) = self.regions.get_mut(region) else { return };
         let is_site = self.roles.on_named_as_spoke(region, &hub, conduct);
         // A site that has a link with this gateway, but does not report there that it is a spoke,
         // keeps its role. But its hub can no longer excuse its absence.
-        if is_site && matches!(conduct, SpokeConduct::Unknown | SpokeConduct::Agrees) {
+        if is_site
+            && matches!(conduct, AllegedSpokeBehaviour::Unknown | AllegedSpokeBehaviour::Agrees)
+        {
             expected.hubs.insert(hub);
         } else {
             expected.hubs.clear();
@@ -216,7 +218,10 @@ impl Roster {
 
     /// Handles the absent spokes that other hubs advertise, each with its hub. Returns the absences
     /// that this gateway accepts: those reported by a known hub of the site.
-    pub(crate) fn on_claims(&mut self, absent: Vec<(RegionId, ExpectedRegion)>) -> ClaimedAbsences {
+    pub(crate) fn accept_absences_from_hubs(
+        &mut self,
+        absent: Vec<(RegionId, ExpectedRegion)>,
+    ) -> AbsencesReportedByHubs {
         let mut claims = BTreeMap::new();
         for (hub, ExpectedRegion { region, offer, absence, .. }) in absent {
             if !self.roles.is_data_centre(&region) {
@@ -225,7 +230,7 @@ impl Roster {
             let has_room = self.regions.len() < self.regions_max;
             if has_room
                 && !self.regions.contains_key(&region)
-                && self.roles.on_named_as_spoke(&region, &hub, SpokeConduct::Unknown)
+                && self.roles.on_named_as_spoke(&region, &hub, AllegedSpokeBehaviour::Unknown)
             {
                 // The site has been off since before this gateway knew it.
                 let hubs = [hub.clone()].into();
@@ -248,16 +253,16 @@ impl Roster {
 
     /// Recomputes whether each region is reached, away or lost, and removes those that are no
     /// longer expected. `unreached` has all regions without a working route.
-    pub(crate) fn review(
+    pub(crate) fn recompute_absences(
         &mut self,
         unreached: &BTreeMap<RegionId, AbsenceEvidence>,
-        claims: &ClaimedAbsences,
+        claims: &AbsencesReportedByHubs,
         config: &Config,
         now: Now,
     ) {
         let mut ended = BTreeSet::new();
         for (region, expected) in &mut self.regions {
-            if !expected.review(unreached.get(region), claims.get(region), now) {
+            if !expected.update_absence(unreached.get(region), claims.get(region), now) {
                 ended.insert(region.clone());
             }
         }
@@ -267,57 +272,64 @@ impl Roster {
             unreached.get(region).is_some_and(|evidence| evidence.is_wanted && !evidence.is_gone)
         };
         let is_lost_hub = |hub: &RegionId| is_missed(hub) && !ended.contains(hub);
-        self.regions.retain(|region, it| {
-            !ended.contains(region) || (is_missed(region) && it.hubs.iter().any(is_lost_hub))
+        self.regions.retain(|region, entry| {
+            !ended.contains(region) || (is_missed(region) && entry.hubs.iter().any(is_lost_hub))
         });
         for region in self.regions.keys() {
             if !unreached.contains_key(region) && !config.spokes.contains(region) {
-                self.roles.on_reached(region);
+                self.roles.on_region_reached(region);
             }
         }
-        self.outage = self.find_outage(config);
-        self.due = None;
+        self.outage_start = self.start_of_all_sites_outage(config);
+        self.recompute_at = None;
         for (region, evidence) in unreached {
-            let Some(absence) = self.get(region).and_then(|it| it.absence) else { continue };
+            let Some(absence) = self.get(region).and_then(|entry| entry.absence) else { continue };
             let may_be_off = config.spokes.contains(region)
-                && !shows_running(absence.cause)
-                && !self.is_in_outage(absence);
+                && !shows_region_is_running(absence.cause)
+                && !self.is_part_of_all_sites_outage(absence);
             let allowed = config.away.filter(|_| may_be_off).unwrap_or_default();
             let left = allowed.saturating_sub(now.unix.saturating_sub(absence.since));
-            let Some(it) = self.regions.get_mut(region) else { continue };
+            let Some(entry) = self.regions.get_mut(region) else { continue };
             let is_away = absence.is_away || !left.is_zero();
-            it.absence = Some(Absence { is_away, ..absence });
-            it.away_from =
-                (is_away && !evidence.is_linked).then(|| it.away_from.unwrap_or(now.mono));
-            let ends = [now.mono.saturating_add(left), it.until, it.refused_until];
+            entry.absence = Some(Absence { is_away, ..absence });
+            entry.away_from =
+                (is_away && !evidence.is_linked).then(|| entry.away_from.unwrap_or(now.mono));
+            let ends = [now.mono.saturating_add(left), entry.until, entry.refused_until];
             // A link becomes evidence after `LINKED_AFTER`, and may end before that. Neither
             // changes a route, so only a timer triggers the next call.
             let link = evidence.is_linked.then(|| now.mono + LINKED_AFTER);
-            self.due =
-                ends.into_iter().filter(|end| *end > now.mono).chain(link).chain(self.due).min();
+            self.recompute_at = ends
+                .into_iter()
+                .filter(|end| *end > now.mono)
+                .chain(link)
+                .chain(self.recompute_at)
+                .min();
         }
     }
 
     /// Returns the start of an outage, if this hub has lost all its sites in a way that suggests a
     /// fault at the hub. That is the case if several vanished within the last [`OUTAGE_SPAN`] in
     /// which it had any, and the last one did not shut down cleanly.
-    fn find_outage(&self, config: &Config) -> Option<Duration> {
+    fn start_of_all_sites_outage(&self, config: &Config) -> Option<Duration> {
         let spokes = self.iter().filter(|(region, _)| config.spokes.contains(region));
-        let absences =
-            spokes.map(|(_, it)| it.absence.filter(|it| it.cause != AbsenceCause::Running));
+        let absences = spokes.map(|(_, entry)| {
+            entry.absence.filter(|absence| absence.cause != AbsenceCause::Running)
+        });
         let absences: Vec<Absence> = absences.collect::<Option<_>>()?;
-        let has_vanished = |it: &Absence| it.cause != AbsenceCause::Stopped;
-        let last = absences.iter().max_by_key(|it| (it.since, has_vanished(it)))?;
+        let has_vanished = |absence: &Absence| absence.cause != AbsenceCause::Stopped;
+        let last = absences.iter().max_by_key(|absence| (absence.since, has_vanished(absence)))?;
         let from = last.since.saturating_sub(OUTAGE_SPAN);
-        let lost = absences.iter().filter(|it| has_vanished(it) && it.since >= from);
+        let lost = absences.iter().filter(|absence| has_vanished(absence) && absence.since >= from);
         (has_vanished(last) && lost.count() > 1).then_some(from)
     }
 
     /// Returns the entry of a region, which may be new. Returns `None` if there is no room.
     fn get_or_insert(&mut self, region: &RegionId) -> Option<&mut RosterEntry> {
         if self.regions.len() >= self.regions_max && !self.regions.contains_key(region) {
-            let rank = |it: &RosterEntry| (it.hubs.is_empty(), it.absence.map(|it| it.since));
-            let displaced = self.absent().min_by_key(|(_, it)| rank(it))?.0.clone();
+            let rank = |entry: &RosterEntry| {
+                (entry.hubs.is_empty(), entry.absence.map(|absence| absence.since))
+            };
+            let displaced = self.absent().min_by_key(|(_, entry)| rank(entry))?.0.clone();
             self.regions.remove(&displaced);
         }
         Some(self.regions.entry(region.clone()).or_default())
@@ -325,8 +337,8 @@ impl Roster {
 
     /// Adds a region from the stored file or from a sibling. If the region is already known as
     /// absent, an absence with an observed cause wins, and then the later one.
-    pub(crate) fn merge(&mut self, other: ExpectedRegion, now: Now) {
-        self.roles.restore(&other);
+    pub(crate) fn merge_expected_region(&mut self, other: ExpectedRegion, now: Now) {
+        self.roles.restore_persisted_role(&other);
         if other.is_forgotten() {
             return;
         }
@@ -346,7 +358,9 @@ impl Roster {
         } = other;
         let absence = Some(absence.unwrap_or(new_absence(AbsenceCause::Unseen, now)));
         let now = now.mono;
-        let rank = |it: Option<Absence>| it.map(|it| (it.cause != AbsenceCause::Unseen, it.since));
+        let rank = |absence: Option<Absence>| {
+            absence.map(|absence| (absence.cause != AbsenceCause::Unseen, absence.since))
+        };
         if let Some(known) = self.regions.get_mut(&region) {
             if known.absence.is_some() && rank(absence) > rank(known.absence) {
                 (known.absence, known.began) = (absence, None);
@@ -368,81 +382,89 @@ impl Roster {
                 ..RosterEntry::default()
             };
         }
-        self.wake(now);
+        self.schedule_recompute(now);
     }
 
     /// Updates which regions are sites of other hubs, and returns them. A region stops being one if
     /// `is_peer(region, hub)` returns true, which means that the hub now advertises an ordinary
     /// link with it.
-    pub(super) fn review_sites(
+    pub(super) fn recompute_sites_of_other_hubs(
         &mut self,
         is_peer: impl Fn(&RegionId, &RegionId) -> bool,
     ) -> BTreeSet<RegionId> {
         for (region, expected) in &mut self.regions {
             expected.hubs.retain(|hub| !is_peer(region, hub));
             if let Some(hub) = expected.hubs.first()
-                && !self.roles.on_named_as_spoke(region, hub, SpokeConduct::Unknown)
+                && !self.roles.on_named_as_spoke(region, hub, AllegedSpokeBehaviour::Unknown)
             {
                 // A sibling has reported a hub for a region that is a data centre here.
                 expected.hubs.clear();
             }
         }
-        self.roles.release_sites(is_peer);
-        self.roles.trim(self.regions_max, |region| self.regions.contains_key(region));
+        self.roles.forget_sites_that_became_peers(is_peer);
+        self.roles.evict_unexpected_over_limit(self.regions_max, |region| {
+            self.regions.contains_key(region)
+        });
         self.roles.sites()
     }
 
     /// Returns the regions in the form that survives a restart.
-    pub(crate) fn stored(&self, now: Duration) -> impl Iterator<Item = ExpectedRegion> {
+    pub(crate) fn regions_to_persist(&self, now: Duration) -> impl Iterator<Item = ExpectedRegion> {
         let has_joined =
             |region: &RegionId| self.get(region).is_some_and(|known| !known.is_only_named);
-        let forgotten = self.roles.named().filter(move |region| !has_joined(region));
+        let forgotten =
+            self.roles.regions_named_as_spokes().filter(move |region| !has_joined(region));
         let joined = self.regions.iter().filter(|(_, known)| !known.is_only_named);
-        let expected = joined.map(move |(region, it)| {
-            let left = if it.absence.is_some() { it.until.saturating_sub(now) } else { LOST_FOR };
+        let expected = joined.map(move |(region, entry)| {
+            let left =
+                if entry.absence.is_some() { entry.until.saturating_sub(now) } else { LOST_FOR };
             ExpectedRegion {
-                gateways: it.gateways.clone(),
-                offer: it.offer.clone(),
-                native: it.native.clone(),
+                gateways: entry.gateways.clone(),
+                offer: entry.offer.clone(),
+                native: entry.native.clone(),
                 hours: left.as_secs().div_ceil(HOUR_SECS),
-                hubs: it.hubs.clone(),
-                absence: it.absence,
-                is_named: it.is_named,
-                advertised_sites: it.advertised_sites.clone(),
+                hubs: entry.hubs.clone(),
+                absence: entry.absence,
+                is_named: entry.is_named,
+                advertised_sites: entry.advertised_sites.clone(),
                 ..ExpectedRegion::forgotten(region.clone())
             }
         });
         let all = expected.chain(forgotten.cloned().map(ExpectedRegion::forgotten));
-        all.map(|stored| self.roles.store(stored))
+        all.map(|stored| self.roles.with_role_to_persist(stored))
     }
 
     /// Returns the regions that are away or lost.
     pub(crate) fn absent(&self) -> impl Iterator<Item = (&RegionId, &RosterEntry)> + Clone {
-        self.regions.iter().filter(|(_, it)| it.absence.is_some())
+        self.regions.iter().filter(|(_, entry)| entry.absence.is_some())
     }
 
     /// Returns the regions for which the remembered offer has to be used, because their adverts may
     /// be incomplete. These include regions that have just returned, whose route can arrive before
     /// their offer.
-    pub(crate) fn remembered(&self) -> impl Iterator<Item = (&RegionId, &RosterEntry)> + Clone {
-        self.regions.iter().filter(|(_, it)| it.absence.is_some() || !it.is_offer_current)
+    pub(crate) fn regions_with_stale_offer(
+        &self,
+    ) -> impl Iterator<Item = (&RegionId, &RosterEntry)> + Clone {
+        self.regions.iter().filter(|(_, entry)| entry.absence.is_some() || !entry.is_offer_current)
     }
 
-    pub(super) fn remembered_offers(&self) -> impl Iterator<Item = (&RegionId, &Offer)> + Clone {
-        self.remembered().map(|(region, it)| (region, &it.offer))
+    pub(super) fn last_known_stale_offers(
+        &self,
+    ) -> impl Iterator<Item = (&RegionId, &Offer)> + Clone {
+        self.regions_with_stale_offer().map(|(region, entry)| (region, &entry.offer))
     }
 
     /// Returns true if a region was lost together with all other sites of this hub.
-    pub(crate) fn is_in_outage(&self, absence: Absence) -> bool {
+    pub(crate) fn is_part_of_all_sites_outage(&self, absence: Absence) -> bool {
         matches!(absence.cause, AbsenceCause::Unreachable | AbsenceCause::Unseen)
-            && self.outage.is_some_and(|from| absence.since >= from)
+            && self.outage_start.is_some_and(|from| absence.since >= from)
     }
 }
 
 impl RosterEntry {
     /// Updates the region's absence from the evidence, which is `None` if the region is reached,
     /// and from its hub's report. Returns false if the region is no longer expected.
-    fn review(
+    fn update_absence(
         &mut self,
         evidence: Option<&AbsenceEvidence>,
         claim: Option<&Absence>,
@@ -468,7 +490,8 @@ impl RosterEntry {
         let began = self.began.map(|began| Duration::from_secs(now.date_of(began).as_secs()));
         let own = Absence { since: began.unwrap_or(before.unwrap_or(new).since), ..new };
         // The hub's report wins, unless we have our own evidence that the site is running.
-        self.absence = Some(claim.copied().filter(|_| !shows_running(cause)).unwrap_or(own));
+        self.absence =
+            Some(claim.copied().filter(|_| !shows_region_is_running(cause)).unwrap_or(own));
         let is_spoke = !self.hubs.is_empty();
         // A clean shutdown counts as leaving only when it is new, or for a seed's region. One that
         // was already recorded may come from a sibling, and concern a member that we will only
@@ -480,7 +503,8 @@ impl RosterEntry {
         // A refused link can add an entry, but its certificate can name any region. So that alone
         // does not count as having joined.
         let has_joined = !self.gateways.is_empty() || !self.offer.collectives.is_empty();
-        let is_due = (has_joined || self.is_only_named || shows_running(cause)) && is_member;
+        let is_due =
+            (has_joined || self.is_only_named || shows_region_is_running(cause)) && is_member;
         !is_gone && (is_awaited || self.is_claimed || is_due)
     }
 }
@@ -490,7 +514,7 @@ fn new_absence(cause: AbsenceCause, now: Now) -> Absence {
 }
 
 /// Returns true if this cause of an absence shows that the region is running, and not switched off.
-fn shows_running(cause: AbsenceCause) -> bool {
+fn shows_region_is_running(cause: AbsenceCause) -> bool {
     matches!(cause, AbsenceCause::Running | AbsenceCause::Refused)
 }
 

@@ -29,7 +29,7 @@ impl Database {
                 let offer = draft.content.offer()?;
                 self.stays(&draft.gateway).then_some((&draft.region, offer))
             });
-        current.chain(self.roster.remembered_offers())
+        current.chain(self.roster.last_known_stale_offers())
     }
 
     pub(crate) fn offer(&self, gateway: &GatewayId) -> Option<&Offer> {

@@ -18,7 +18,7 @@ use crate::{ExpectedRegion, RegionId, RegionRole};
 ///
 /// Limit: see [`Self::trim`].
 #[derive(Debug, Default)]
-pub(crate) struct Roles(BTreeMap<RegionId, Role>);
+pub(crate) struct RegionRoles(BTreeMap<RegionId, Role>);
 
 #[derive(Debug)]
 enum Role {
@@ -29,7 +29,7 @@ enum Role {
 /// The observed behaviour of a region that another hub names as its spoke. If its gateways behave
 /// differently, the variant that is declared last takes precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum SpokeConduct {
+pub(crate) enum AllegedSpokeBehaviour {
     /// The region has no link with this gateway, and does not report that it is a spoke.
     Unknown,
     /// The region has a link with this gateway, and does not report that it is a spoke.
@@ -41,13 +41,13 @@ pub(crate) enum SpokeConduct {
     Agrees,
 }
 
-impl Roles {
+impl RegionRoles {
     pub(crate) fn is_data_centre(&self, region: &RegionId) -> bool {
         matches!(self.0.get(region), Some(Role::DataCentre { .. }))
     }
 
     /// Records that a region is reached. It becomes a data centre, unless it already has a role.
-    pub(super) fn on_reached(&mut self, region: &RegionId) {
+    pub(super) fn on_region_reached(&mut self, region: &RegionId) {
         if !self.0.contains_key(region) {
             self.0.insert(region.clone(), Role::DataCentre { is_disputed: false });
         }
@@ -58,18 +58,18 @@ impl Roles {
         &mut self,
         region: &RegionId,
         hub: &RegionId,
-        conduct: SpokeConduct,
+        conduct: AllegedSpokeBehaviour,
     ) -> bool {
         let known = self.0.get(region);
-        let has_agreed = conduct == SpokeConduct::Agrees
+        let has_agreed = conduct == AllegedSpokeBehaviour::Agrees
             || matches!(known, Some(Role::Site { has_agreed: true, .. }));
         let is_site = has_agreed
             || match known {
                 Some(Role::DataCentre { .. }) => false,
                 // At a first start, the hub's advert may arrive before our link with a data centre
                 // is up, and make it a site by mistake. An address from an operator corrects that.
-                Some(Role::Site { .. }) => conduct != SpokeConduct::ConfiguredPeer,
-                None => conduct == SpokeConduct::Unknown,
+                Some(Role::Site { .. }) => conduct != AllegedSpokeBehaviour::ConfiguredPeer,
+                None => conduct == AllegedSpokeBehaviour::Unknown,
             };
         let role = if is_site {
             Role::Site { hub: hub.clone(), has_agreed }
@@ -82,20 +82,27 @@ impl Roles {
 
     /// Forgets the role of a data centre. A site keeps its role, because its lifts would otherwise
     /// end the halts of other regions.
-    pub(super) fn forget(&mut self, region: &RegionId) {
+    pub(super) fn forget_if_data_centre(&mut self, region: &RegionId) {
         if self.is_data_centre(region) {
             self.0.remove(region);
         }
     }
 
     /// Forgets the role of each site for which `is_peer(site, hub)` returns true.
-    pub(super) fn release_sites(&mut self, is_peer: impl Fn(&RegionId, &RegionId) -> bool) {
+    pub(super) fn forget_sites_that_became_peers(
+        &mut self,
+        is_peer: impl Fn(&RegionId, &RegionId) -> bool,
+    ) {
         self.0
             .retain(|region, role| !matches!(role, Role::Site { hub, .. } if is_peer(region, hub)));
     }
 
     /// Removes regions that are no longer expected, while there are more than `regions_max`.
-    pub(super) fn trim(&mut self, regions_max: usize, is_expected: impl Fn(&RegionId) -> bool) {
+    pub(super) fn evict_unexpected_over_limit(
+        &mut self,
+        regions_max: usize,
+        is_expected: impl Fn(&RegionId) -> bool,
+    ) {
         let excess = self.0.len().saturating_sub(regions_max);
         self.0.extract_if(.., |region, _| !is_expected(region)).take(excess).for_each(drop);
     }
@@ -106,13 +113,13 @@ impl Roles {
     }
 
     /// Returns the regions that a hub has named as its spokes.
-    pub(super) fn named(&self) -> impl Iterator<Item = &RegionId> {
+    pub(super) fn regions_named_as_spokes(&self) -> impl Iterator<Item = &RegionId> {
         let is_named = |role: &Role| !matches!(role, Role::DataCentre { is_disputed: false });
         self.0.iter().filter(move |(_, role)| is_named(role)).map(|(region, _)| region)
     }
 
     /// Adds the role to the stored form of a region.
-    pub(super) fn store(&self, mut stored: ExpectedRegion) -> ExpectedRegion {
+    pub(super) fn with_role_to_persist(&self, mut stored: ExpectedRegion) -> ExpectedRegion {
         stored.role = match self.0.get(&stored.region) {
             Some(Role::DataCentre { is_disputed: false }) => Some(RegionRole::DataCentre),
             Some(Role::DataCentre { is_disputed: true }) => Some(RegionRole::Disputed),
@@ -126,7 +133,7 @@ impl Roles {
     }
 
     /// Takes the role from the stored form of a region, unless one is known.
-    pub(super) fn restore(&mut self, stored: &ExpectedRegion) {
+    pub(super) fn restore_persisted_role(&mut self, stored: &ExpectedRegion) {
         let role = match (stored.role, stored.hubs.first()) {
             (Some(RegionRole::DataCentre), _) => Role::DataCentre { is_disputed: false },
             (Some(RegionRole::Disputed), _) => Role::DataCentre { is_disputed: true },

@@ -5,7 +5,9 @@ fn with_region() -> (Roster, RegionId) {
     let mut roster = Roster::new(2);
     let region = "us".parse().unwrap();
     let gateways = ["us-1".parse().unwrap()].into();
-    assert!(roster.on_advertised(&region, RosterEntry { gateways, ..RosterEntry::default() }));
+    assert!(
+        roster.on_region_advertised(&region, RosterEntry { gateways, ..RosterEntry::default() })
+    );
     (roster, region)
 }
 
@@ -31,7 +33,12 @@ fn only_a_member_is_expected_after_a_stop_or_a_long_loss() {
         let unreached = [(region.clone(), signs)].into();
 
         for now in [at(0), at(seconds)] {
-            roster.review(&unreached, &ClaimedAbsences::new(), &config("eu", "eu-1"), now);
+            roster.recompute_absences(
+                &unreached,
+                &AbsencesReportedByHubs::new(),
+                &config("eu", "eu-1"),
+                now,
+            );
         }
 
         assert_eq!(roster.get(&region).is_some(), is_expected, "{unreached:?} for {seconds} s");
@@ -56,7 +63,7 @@ fn with_reported_site() -> (Roster, RegionId, RegionId) {
     let absence = new_absence(AbsenceCause::Unreachable, at(0));
     let collectives = ["mcollective".parse().unwrap()].into();
     let report = ExpectedRegion::absent(site.clone(), absence, collectives);
-    roster.on_claims(vec![(hub.clone(), report)]);
+    roster.accept_absences_from_hubs(vec![(hub.clone(), report)]);
     (roster, hub, site)
 }
 
@@ -89,7 +96,12 @@ fn site_that_only_its_hub_reported_is_expected_while_that_hub_is_lost() {
         unreached.extend(of_hub.map(|signs| (hub, signs)));
 
         for now in [at(0), at(seconds)] {
-            roster.review(&unreached, &ClaimedAbsences::new(), &config("eu", "eu-1"), now);
+            roster.recompute_absences(
+                &unreached,
+                &AbsencesReportedByHubs::new(),
+                &config("eu", "eu-1"),
+                now,
+            );
         }
 
         assert_eq!(roster.get(&site).is_some(), is_expected, "{case}");
@@ -103,7 +115,12 @@ fn reported_site_that_returns_without_a_route_outlasts_its_adverts() {
 
         for (has_adverts, now) in [(true, at(0)), (false, at(seconds))] {
             let unreached = [(site.clone(), AbsenceEvidence { has_adverts, ..lost() })].into();
-            roster.review(&unreached, &ClaimedAbsences::new(), &config("eu", "eu-1"), now);
+            roster.recompute_absences(
+                &unreached,
+                &AbsencesReportedByHubs::new(),
+                &config("eu", "eu-1"),
+                now,
+            );
         }
 
         assert_eq!(roster.get(&site).is_some(), is_expected, "after {seconds} s");
@@ -114,12 +131,17 @@ fn reported_site_that_returns_without_a_route_outlasts_its_adverts() {
 fn site_of_a_lost_hub_is_expected_after_a_restart() {
     let (before, hub, site) = with_reported_site();
     let mut roster = Roster::new(2);
-    for stored in before.stored(at(0).mono) {
-        roster.merge(stored, at(0));
+    for stored in before.regions_to_persist(at(0).mono) {
+        roster.merge_expected_region(stored, at(0));
     }
     let unreached = [(hub, lost()), (site.clone(), lost())].into();
 
-    roster.review(&unreached, &ClaimedAbsences::new(), &config("eu", "eu-1"), at(60));
+    roster.recompute_absences(
+        &unreached,
+        &AbsencesReportedByHubs::new(),
+        &config("eu", "eu-1"),
+        at(60),
+    );
 
     assert!(roster.get(&site).is_some_and(|site| site.absence.is_some()));
 }
@@ -127,11 +149,11 @@ fn site_of_a_lost_hub_is_expected_after_a_restart() {
 #[test]
 fn sibling_does_not_bring_back_a_region_that_was_just_forgotten() {
     let (mut roster, region) = with_region();
-    let stored = roster.stored(at(0).mono).next().unwrap();
-    roster.forget(region.clone(), None, at(0).mono..at(60).mono);
+    let stored = roster.regions_to_persist(at(0).mono).next().unwrap();
+    roster.forget_region(region.clone(), None, at(0).mono..at(60).mono);
 
     for (seconds, is_back) in [(59, false), (61, true)] {
-        roster.merge(stored.clone(), at(seconds));
+        roster.merge_expected_region(stored.clone(), at(seconds));
         assert_eq!(roster.get(&region).is_some(), is_back);
     }
 }
@@ -143,11 +165,14 @@ fn live_site_displaces_a_forgotten_one() {
     let mut roster = Roster::new(2);
     for site in [&first, &second] {
         let hubs = [hub.clone()].into();
-        roster.merge(ExpectedRegion { hubs, ..ExpectedRegion::forgotten(site.clone()) }, at(0));
+        roster.merge_expected_region(
+            ExpectedRegion { hubs, ..ExpectedRegion::forgotten(site.clone()) },
+            at(0),
+        );
     }
-    assert_eq!(roster.review_sites(|_, _| false), [first, second.clone()].into());
+    assert_eq!(roster.recompute_sites_of_other_hubs(|_, _| false), [first, second.clone()].into());
 
     roster.get_or_insert(&live).unwrap().hubs.insert(hub);
 
-    assert_eq!(roster.review_sites(|_, _| false), [second, live].into());
+    assert_eq!(roster.recompute_sites_of_other_hubs(|_, _| false), [second, live].into());
 }

@@ -181,7 +181,7 @@ impl Adverts {
     /// Repairs stamps, refusals and the dates of absences after the wall clock has jumped.
     pub(crate) fn follow_clock(&mut self, now: Now) {
         self.stamps.follow_clock(now.unix);
-        self.database.roster.wake(now.mono);
+        self.database.roster.schedule_recompute(now.mono);
         // While our clock was wrong, peers may have refused our adverts, and we may have refused
         // theirs.
         self.review_refusals();

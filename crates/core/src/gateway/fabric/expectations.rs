@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     AbsenceCause, Gateway, GatewayId, RegionId, Topology,
-    fabric::roster::{AbsenceEvidence, LINKED_AFTER, RosterEntry, SpokeConduct},
+    fabric::roster::{AbsenceEvidence, AllegedSpokeBehaviour, LINKED_AFTER, RosterEntry},
     gateway::{
         fabric::expected::extend,
         parts::{members::Members, rules::Rules, view::FabricView},
@@ -159,24 +159,28 @@ impl Expectations<'_> {
     }
 
     /// Returns the behaviour of a gateway that another hub names as its spoke.
-    pub(crate) fn conduct_of(&self, gateway: &GatewayId, topology: &Topology) -> SpokeConduct {
+    pub(crate) fn conduct_of(
+        &self,
+        gateway: &GatewayId,
+        topology: &Topology,
+    ) -> AllegedSpokeBehaviour {
         let takes_dials = topology.presence.as_ref().is_none_or(|presence| presence.reach.is_all());
         if topology.spoke {
-            return SpokeConduct::Agrees;
+            return AllegedSpokeBehaviour::Agrees;
         }
         let Some(peer) = self.view.peers.get(gateway) else {
-            return SpokeConduct::Unknown;
+            return AllegedSpokeBehaviour::Unknown;
         };
         let listed = self.rules.region_list().member_description(peer.region());
         let listed = listed.and_then(|region| region.gateways.get(gateway));
         let has_address = listed.is_some_and(|listed| listed.address.is_some())
             || self.members.dialer().answered_seeds().any(|seed| seed == gateway);
         if self.view.adverts.sharing().is_our_spoke(peer) {
-            SpokeConduct::Agrees
+            AllegedSpokeBehaviour::Agrees
         } else if has_address && takes_dials && peer.is_synchronised() {
-            SpokeConduct::ConfiguredPeer
+            AllegedSpokeBehaviour::ConfiguredPeer
         } else {
-            SpokeConduct::Peer
+            AllegedSpokeBehaviour::Peer
         }
     }
 }

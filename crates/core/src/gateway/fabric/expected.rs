@@ -20,7 +20,7 @@ impl Gateway {
     /// among them, because they may be lost by then.
     #[must_use]
     pub fn expected_regions(&self) -> Vec<ExpectedRegion> {
-        let mut regions: Vec<_> = self.adverts.roster().stored(self.now.mono).collect();
+        let mut regions: Vec<_> = self.adverts.roster().regions_to_persist(self.now.mono).collect();
         regions.iter_mut().for_each(|region| self.fabric.role.seeds.store(region));
         let census = self.nodes.stored_census();
         let gateways = self.siblings.to_remember(&self.me.gateway);
@@ -65,7 +65,11 @@ impl Gateway {
         let newest = adverts.filter_map(|advert| advert.draft.made).max();
         self.on_distrusted(&gateways);
         let lasts = self.config.periods.advert_expiry * 2;
-        self.adverts.roster_mut().forget(region, newest, self.now.mono..self.now.mono + lasts);
+        self.adverts.roster_mut().forget_region(
+            region,
+            newest,
+            self.now.mono..self.now.mono + lasts,
+        );
         self.fabric.stale.ours = true;
     }
 
@@ -76,7 +80,7 @@ impl Gateway {
             if expected.region != self.me.region {
                 self.fabric.role.seeds.restore(&expected, &self.config);
                 self.fabric.role.task.wake();
-                self.adverts.roster_mut().merge(expected, self.now);
+                self.adverts.roster_mut().merge_expected_region(expected, self.now);
             } else {
                 self.siblings.restore(expected.gateways, &self.config);
                 if let Some(census) = expected.census {
@@ -144,7 +148,7 @@ impl Gateway {
     pub(crate) fn on_region_refused(&mut self, region: &RegionId) {
         self.note_running_site(region);
         if self.adverts.roster().get(region).is_some() || self.expectations().is_listed(region) {
-            self.adverts.roster_mut().on_refused(region, self.now.mono);
+            self.adverts.roster_mut().on_link_refused(region, self.now.mono);
         }
     }
 
@@ -167,7 +171,8 @@ impl Gateway {
         if let Some(known) = self.adverts.roster().get(region) {
             self.expectations().keep_lost_forwarders(known, &mut new);
         }
-        if *region != self.me.region && self.adverts.roster_mut().on_advertised(region, new) {
+        if *region != self.me.region && self.adverts.roster_mut().on_region_advertised(region, new)
+        {
             self.fabric.stale.mark(gateway);
         }
     }
@@ -195,7 +200,7 @@ impl Gateway {
             named.filter(|region| self.expectations().is_configured_data_centre(region)).collect();
         self.adverts.roster_mut().expect_named(named, &self.config);
         let unreached = self.expectations().unreached_regions();
-        self.adverts.roster_mut().review(&unreached, &claims, &self.config, self.now);
+        self.adverts.roster_mut().recompute_absences(&unreached, &claims, &self.config, self.now);
         if self.view().absent_spokes() != before {
             self.adverts.wake();
         }

@@ -37,7 +37,7 @@ impl Gateway {
         for ((region, hub), conduct) in linked {
             roster.on_named_as_spoke(&region, hub, conduct);
         }
-        roster.on_claims(absent)
+        roster.accept_absences_from_hubs(absent)
     }
 
     /// Notes the patterns of other hubs. Only they show that a named region which has never joined is

@@ -200,7 +200,7 @@ impl Overview<'_> {
     fn member_views(&self, now: Now) -> Vec<MemberView> {
         // Gossip does not report the gateways of a region that was lost before this one started.
         let mut lost: BTreeMap<&GatewayId, &RegionId> = BTreeMap::new();
-        for (region, last) in self.view.adverts.roster().remembered() {
+        for (region, last) in self.view.adverts.roster().regions_with_stale_offer() {
             lost.extend(last.gateways.iter().map(|gateway| (gateway, region)));
         }
         let known: BTreeSet<&GatewayId> = self

@@ -177,7 +177,7 @@ impl Members {
     /// Returns true if an advert is not for a spoke, or is left over from a forgotten region or
     /// gateway.
     pub(crate) fn ignores(&self, draft: &AdvertDraft, view: FabricView<'_>) -> bool {
-        let is_forgotten = view.adverts.roster().has_forgotten(draft, view.now.mono)
+        let is_forgotten = view.adverts.roster().is_from_forgotten_region(draft, view.now.mono)
             || self.has_forgotten(draft, view.now.mono);
         (view.knows_sites() && draft.content.kind() == AdvertKind::SpokeLinks)
             || view.is_apart(&draft.region)

@@ -19,7 +19,8 @@ impl<'a> FabricView<'a> {
     pub(crate) fn absence(self, region: &RegionId) -> Option<Absence> {
         let roster = self.adverts.roster();
         let absence = roster.get(region)?.absence?;
-        let is_together = roster.is_in_outage(absence) && self.config.spokes.contains(region);
+        let is_together =
+            roster.is_part_of_all_sites_outage(absence) && self.config.spokes.contains(region);
         Some(if is_together {
             Absence { cause: AbsenceCause::Together, ..absence }
         } else {
