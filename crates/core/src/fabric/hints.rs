@@ -35,6 +35,6 @@ pub(crate) use self::{
     duplicates::{DuplicateFinder, DuplicateIdentity, Proof, Suspect},
     layout::{Advertised, Layout},
     local::LocalHints,
-    settling::{IdentityCounts, SettlingSchedule},
-    store::{CollectiveIndex, GatewayHints, HintStore},
+    settling::{IdentityCountsAroundPoll, SettlingPollSchedule},
+    store::{CollectiveHintIndex, GatewayHints, HintStore},
 };

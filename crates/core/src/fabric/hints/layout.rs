@@ -8,7 +8,7 @@ use antiphon_wire::Collective;
 
 use super::{
     GatewayHints,
-    local::{LocalCollective, LocalHints},
+    local::{LocalCollectiveHints, LocalHints},
 };
 use crate::HINT_PARTS_MAX;
 use crate::model::hints::{Filter, HintsPart, IdentityHash, Slice};
@@ -25,12 +25,12 @@ const SLICE_BYTES: usize = 48;
 /// which filters grow.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Layout {
-    parts: Vec<Vec<Place>>,
+    parts: Vec<Vec<SliceKey>>,
 }
 
 /// The key of a slice.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Place {
+struct SliceKey {
     collective: Collective,
     shard: u16,
     shards: u16,
@@ -45,19 +45,22 @@ pub(crate) struct Advertised<'a> {
 
 impl Advertised<'_> {
     /// Returns the number of advertised identities in a collective.
-    pub(crate) fn count(self, collective: &Collective, known: &LocalCollective) -> usize {
+    pub(crate) fn count(self, collective: &Collective, known: &LocalCollectiveHints) -> usize {
         // While many new nodes reply, they are counted up to a hundred times a second.
         let fresh = if self.except.is_empty() {
-            known.fresh_len()
+            known.recent_identity_count()
         } else {
-            known.fresh().filter(|identity| self.includes(collective, *identity)).count()
+            known
+                .recent_identities()
+                .filter(|identity| self.includes(collective, *identity))
+                .count()
         };
-        known.read().len() + fresh
+        known.polled_identities().len() + fresh
     }
 
     fn includes(self, collective: &Collective, identity: IdentityHash) -> bool {
         let mut indexes = self.except.iter().filter_map(|hints| hints.get(collective));
-        !indexes.any(|index| index.may_hold(identity))
+        !indexes.any(|index| index.may_contain(identity))
     }
 }
 
@@ -65,7 +68,7 @@ impl Layout {
     /// Creates a layout for the known identities. Parts beyond [`HINT_PARTS_MAX`] are cut off: see
     /// [`Self::is_whole`].
     pub(crate) fn new(local: &LocalHints, advertised: Advertised<'_>) -> Self {
-        let mut parts: Vec<Vec<Place>> = Vec::new();
+        let mut parts: Vec<Vec<SliceKey>> = Vec::new();
         let mut room = 0;
         for (collective, known) in local.collectives() {
             let count = advertised.count(collective, known);
@@ -78,7 +81,7 @@ impl Layout {
                 }
                 room = room.saturating_sub(bytes);
                 if let Some(part) = parts.last_mut() {
-                    part.push(Place { collective: collective.clone(), shard, shards });
+                    part.push(SliceKey { collective: collective.clone(), shard, shards });
                 }
             }
         }
@@ -97,8 +100,8 @@ impl Layout {
 
     /// Returns the part that contains an identity of a collective.
     pub(crate) fn part_of(&self, collective: &Collective, identity: IdentityHash) -> Option<u16> {
-        let here = |place: &Place| {
-            place.collective == *collective && place.shard == identity.shard(place.shards)
+        let here = |key: &SliceKey| {
+            key.collective == *collective && key.shard == identity.shard(key.shards)
         };
         let index = self.parts.iter().position(|part| part.iter().any(here))?;
         u16::try_from(index).ok()
@@ -112,30 +115,30 @@ impl Layout {
         local: &LocalHints,
         advertised: Advertised<'_>,
     ) -> HintsPart {
-        let places = self.parts.get(usize::from(index)).map(Vec::as_slice).unwrap_or_default();
-        let slice = |place: &Place| Slice {
-            collective: place.collective.clone(),
-            shard: place.shard,
-            shards: place.shards,
+        let keys = self.parts.get(usize::from(index)).map(Vec::as_slice).unwrap_or_default();
+        let slice = |key: &SliceKey| Slice {
+            collective: key.collective.clone(),
+            shard: key.shard,
+            shards: key.shards,
             filter: local
-                .get(&place.collective)
-                .map(|known| filter(place, known, advertised))
+                .get(&key.collective)
+                .map(|known| filter(key, known, advertised))
                 .unwrap_or_default(),
         };
-        HintsPart { index, generation, slices: places.iter().map(slice).collect() }
+        HintsPart { index, generation, slices: keys.iter().map(slice).collect() }
     }
 }
 
-fn filter(place: &Place, known: &LocalCollective, advertised: Advertised<'_>) -> Filter {
-    let (shard, shards) = (place.shard, place.shards);
-    let read = known.read();
+fn filter(key: &SliceKey, known: &LocalCollectiveHints, advertised: Advertised<'_>) -> Filter {
+    let (shard, shards) = (key.shard, key.shards);
+    let read = known.polled_identities();
     let begin = read.partition_point(|identity| identity.shard(shards) < shard);
     let end = read.partition_point(|identity| identity.shard(shards) <= shard);
     let read = read.get(begin..end).unwrap_or_default().iter().copied();
-    let fresh = known.fresh_in(shard, shards);
+    let fresh = known.recent_identities_in_shard(shard, shards);
     let identities: Vec<IdentityHash> = read
         .chain(fresh)
-        .filter(|identity| advertised.includes(&place.collective, *identity))
+        .filter(|identity| advertised.includes(&key.collective, *identity))
         .collect();
     Filter::build(identities.iter().copied(), identities.len())
 }
@@ -173,7 +176,7 @@ mod tests {
         let collectives = collectives.collect();
         let reading =
             InterestRead { complete: true, servers: 1, collectives, ..InterestRead::default() };
-        local.on_read(reading, Now::default());
+        local.apply_poll_result(reading, Now::default());
         local
     }
 
@@ -187,7 +190,7 @@ mod tests {
         let parts: Vec<HintsPart> =
             (0..layout.len()).map(|part| layout.build(part, 1, &local, ALL)).collect();
         for (collective, known) in local.collectives() {
-            for identity in known.read() {
+            for identity in known.polled_identities() {
                 let part = layout.part_of(collective, *identity).unwrap();
                 let here = parts[usize::from(part)].slices.iter().find(|slice| {
                     slice.collective == *collective && slice.shard == identity.shard(slice.shards)

@@ -28,7 +28,7 @@ const READ_MAX: usize = 4_000_000;
 /// are not complete.
 #[derive(Debug)]
 pub(crate) struct LocalHints {
-    collectives: BTreeMap<Collective, LocalCollective>,
+    collectives: BTreeMap<Collective, LocalCollectiveHints>,
     fresh_len: usize,
     /// The start of the last reading that reached a server.
     read: Option<Now>,
@@ -43,7 +43,7 @@ pub(crate) struct LocalHints {
 
 /// The identities, agents and services of one collective in our region.
 #[derive(Debug, Default)]
-pub(crate) struct LocalCollective {
+pub(crate) struct LocalCollectiveHints {
     /// The identities from the last reading, sorted and without duplicates.
     read: Vec<IdentityHash>,
     /// The identities that were seen since the last reading, each with the time when it was seen,
@@ -69,7 +69,8 @@ impl LocalHints {
         for identity in configured {
             fresh.insert(IdentityHash::of(identity.as_str()), CONFIGURED);
         }
-        let known = || LocalCollective { fresh: fresh.clone(), ..LocalCollective::default() };
+        let known =
+            || LocalCollectiveHints { fresh: fresh.clone(), ..LocalCollectiveHints::default() };
         Self {
             collectives: collectives
                 .iter()
@@ -97,19 +98,19 @@ impl LocalHints {
         for (collective, new) in &mut next {
             let Some(mut known) = self.collectives.remove(collective) else { continue };
             known.fresh.retain(|_, seen| *seen != CONFIGURED);
-            new.fresh().for_each(|identity| known.fresh.insert(identity, CONFIGURED));
+            new.recent_identities().for_each(|identity| known.fresh.insert(identity, CONFIGURED));
             *new = known;
         }
         (self.collectives, self.poll) = (next, poll);
-        self.count_fresh();
+        self.recount_recent_identities();
         self.mark_incomplete();
     }
 
-    pub(crate) fn collectives(&self) -> impl Iterator<Item = (&Collective, &LocalCollective)> {
+    pub(crate) fn collectives(&self) -> impl Iterator<Item = (&Collective, &LocalCollectiveHints)> {
         self.collectives.iter()
     }
 
-    pub(crate) fn get(&self, collective: &Collective) -> Option<&LocalCollective> {
+    pub(crate) fn get(&self, collective: &Collective) -> Option<&LocalCollectiveHints> {
         self.collectives.get(collective)
     }
 
@@ -133,28 +134,28 @@ impl LocalHints {
 
     /// Returns the time when the servers were last read, in whole seconds since 1970-01-01 UTC.
     /// Zero if they were never read.
-    pub(crate) fn read_at(&self) -> Duration {
+    pub(crate) fn last_poll_date(&self) -> Duration {
         Duration::from_secs(self.read.map_or(0, |read| read.unix.as_secs()))
     }
 
     /// Returns the start of the last reading, so that its date can be corrected after the wall
     /// clock has jumped.
-    pub(crate) fn read_mut(&mut self) -> Option<&mut Now> {
+    pub(crate) fn last_poll_start_mut(&mut self) -> Option<&mut Now> {
         self.read.as_mut()
     }
 
     /// Returns the numbers of identities that were read and that were seen since, over all
     /// collectives. Returns `None` without a reading.
-    pub(crate) fn counts(&self) -> Option<(usize, usize)> {
+    pub(crate) fn polled_and_recent_counts(&self) -> Option<(usize, usize)> {
         let read = self.collectives.values().map(|known| known.read.len()).sum();
         self.read.map(|_| (read, self.fresh_len))
     }
 
-    pub(crate) fn servers(&self) -> u64 {
+    pub(crate) fn polled_server_count(&self) -> u64 {
         self.servers
     }
 
-    pub(crate) fn problem(&self) -> &str {
+    pub(crate) fn last_poll_problem(&self) -> &str {
         &self.problem
     }
 
@@ -173,7 +174,7 @@ impl LocalHints {
     /// - A *share* is a reading of only this gateway's servers, while siblings read the others. It
     ///   replaces the previous reading. No complete one will follow, so nodes that have left would
     ///   otherwise be advertised for ever.
-    pub(crate) fn on_read(&mut self, reading: InterestRead, began: Now) {
+    pub(crate) fn apply_poll_result(&mut self, reading: InterestRead, began: Now) {
         let InterestRead { complete, is_share, servers, collectives, problem, names: _ } = reading;
         self.servers = servers;
         self.problem = problem;
@@ -185,7 +186,7 @@ impl LocalHints {
         self.wake = self.complete_until();
         let mut found: BTreeMap<Collective, CollectiveInterest> =
             collectives.into_iter().map(|found| (found.collective.clone(), found)).collect();
-        let mut room = READ_MAX;
+        let mut identities_left = READ_MAX;
         for (collective, known) in &mut self.collectives {
             let found = found.remove(collective);
             if is_share {
@@ -193,24 +194,28 @@ impl LocalHints {
                 known.agents = NameList::default();
                 known.services = NameList::default();
             }
-            known.on_read(found, complete, began.mono, room);
-            room = room.saturating_sub(known.read.len());
+            known.apply_poll_result(found, complete, began.mono, identities_left);
+            identities_left = identities_left.saturating_sub(known.read.len());
         }
-        self.count_fresh();
+        self.recount_recent_identities();
     }
 
     /// Returns true if an identity is known in a collective or, without one, anywhere in the
     /// region.
-    pub(crate) fn knows(&self, collective: Option<&Collective>, identity: IdentityHash) -> bool {
+    pub(crate) fn knows_identity(
+        &self,
+        collective: Option<&Collective>,
+        identity: IdentityHash,
+    ) -> bool {
         match collective {
-            Some(name) => self.get(name).is_some_and(|known| known.holds(identity)),
-            None => self.collectives.values().any(|known| known.holds(identity)),
+            Some(name) => self.get(name).is_some_and(|known| known.knows_identity(identity)),
+            None => self.collectives.values().any(|known| known.knows_identity(identity)),
         }
     }
 
     /// Records that a node was seen in a collective or, for `None`, in all collectives. Returns
     /// true if that added the identity, and false if it was known or the limit is reached.
-    pub(crate) fn on_seen(
+    pub(crate) fn on_node_seen(
         &mut self,
         collective: Option<&Collective>,
         identity: IdentityHash,
@@ -219,7 +224,7 @@ impl LocalHints {
         let mut new = false;
         for (name, known) in &mut self.collectives {
             let meant = collective.is_none_or(|wanted| wanted == name);
-            if meant && self.fresh_len < FRESH_MAX && known.on_seen(identity, now) {
+            if meant && self.fresh_len < FRESH_MAX && known.on_node_seen(identity, now) {
                 self.fresh_len += 1;
                 new = true;
                 self.wake = self.wake.or(Some(now + self.poll * 2));
@@ -229,7 +234,7 @@ impl LocalHints {
     }
 
     /// Records a service that was found between two readings. Returns true if it is new.
-    pub(crate) fn on_service(
+    pub(crate) fn on_service_found(
         &mut self,
         collective: &Collective,
         agent: Agent,
@@ -248,7 +253,7 @@ impl LocalHints {
     /// Forgets the fresh identities that are older than two poll intervals. If a sibling now reads
     /// the brokers (`siblings_read`), it also forgets our last reading once that is as old. Returns
     /// true if anything changed.
-    pub(crate) fn expire(&mut self, now: Duration, siblings_read: bool) -> bool {
+    pub(crate) fn expire_old_identities(&mut self, now: Duration, siblings_read: bool) -> bool {
         if self.wake.is_none_or(|due| now < due) {
             return false;
         }
@@ -265,30 +270,30 @@ impl LocalHints {
                 known.read = Vec::new();
             }
         }
-        self.count_fresh();
+        self.recount_recent_identities();
         let busy = self.fresh_len > 0 || (self.read.is_some() && siblings_read);
         self.wake =
             if self.complete { self.complete_until() } else { busy.then(|| now + self.poll) };
         before != (self.complete, self.fresh_len, self.read.is_some())
     }
 
-    fn count_fresh(&mut self) {
-        let ages = |known: &LocalCollective| {
+    fn recount_recent_identities(&mut self) {
+        let ages = |known: &LocalCollectiveHints| {
             known.fresh.values().filter(|seen| **seen != CONFIGURED).count()
         };
         self.fresh_len = self.collectives.values().map(ages).sum();
     }
 }
 
-impl LocalCollective {
+impl LocalCollectiveHints {
     /// Returns true if the identity is known. Unlike a filter, this has no false positives.
-    pub(crate) fn holds(&self, identity: IdentityHash) -> bool {
+    pub(crate) fn knows_identity(&self, identity: IdentityHash) -> bool {
         identity.is_in(&self.read) || self.fresh.contains(identity)
     }
 
     /// Returns up to `count` identities from `from` onwards, sorted, and the value of `from` for
     /// the next page, if there may be one.
-    pub(crate) fn identities_from(
+    pub(crate) fn page_of_identities(
         &self,
         from: IdentityHash,
         count: usize,
@@ -304,25 +309,29 @@ impl LocalCollective {
         (some, next.map(IdentityHash))
     }
 
-    pub(crate) fn read(&self) -> &[IdentityHash] {
+    pub(crate) fn polled_identities(&self) -> &[IdentityHash] {
         &self.read
     }
 
-    pub(crate) fn fresh(&self) -> impl Iterator<Item = IdentityHash> {
+    pub(crate) fn recent_identities(&self) -> impl Iterator<Item = IdentityHash> {
         self.fresh.keys_from(IdentityHash(0))
     }
 
-    pub(crate) fn fresh_len(&self) -> usize {
+    pub(crate) fn recent_identity_count(&self) -> usize {
         self.fresh.len()
     }
 
     /// Returns those of [`Self::fresh`] that are in one of `shards` shards.
-    pub(crate) fn fresh_in(&self, shard: u16, shards: u16) -> impl Iterator<Item = IdentityHash> {
+    pub(crate) fn recent_identities_in_shard(
+        &self,
+        shard: u16,
+        shards: u16,
+    ) -> impl Iterator<Item = IdentityHash> {
         let later = self.fresh.keys_from(IdentityHash::first_of_shard(shard, shards));
         later.take_while(move |identity| identity.shard(shards) == shard)
     }
 
-    fn on_seen(&mut self, identity: IdentityHash, now: Duration) -> bool {
+    fn on_node_seen(&mut self, identity: IdentityHash, now: Duration) -> bool {
         if identity.is_in(&self.read) {
             return false;
         }
@@ -334,12 +343,12 @@ impl LocalCollective {
         true
     }
 
-    fn on_read(
+    fn apply_poll_result(
         &mut self,
         found: Option<CollectiveInterest>,
         complete: bool,
         began: Duration,
-        room: usize,
+        identities_left: usize,
     ) {
         let (mut read, mut agents, mut services) = match found {
             Some(found) => (found.identities, found.agents, found.services),
@@ -356,7 +365,7 @@ impl LocalCollective {
         // This is cheap if the list is sorted already.
         read.sort_unstable();
         read.dedup();
-        read.truncate(room);
+        read.truncate(identities_left);
         read.shrink_to_fit();
         self.read = read;
         let read = &self.read;

@@ -19,7 +19,7 @@ const CHANGE_MIN: usize = 5;
 
 /// The schedule of readings after a disturbance.
 #[derive(Debug)]
-pub(crate) struct SettlingSchedule {
+pub(crate) struct SettlingPollSchedule {
     poll: Duration,
     /// The pause after the next complete reading.
     pause: Duration,
@@ -28,12 +28,12 @@ pub(crate) struct SettlingSchedule {
     /// True if this gateway has had a connection to the broker.
     was_connected: bool,
     /// The time from which [`Self::may_read_early`] returns true again.
-    hastens_at: Duration,
+    early_poll_allowed_at: Duration,
 }
 
 /// The numbers of identities before and after a reading, over all collectives.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct IdentityCounts {
+pub(crate) struct IdentityCountsAroundPoll {
     /// Identities of the previous reading.
     pub(crate) before: usize,
     /// Identities that startup events and replies have shown since.
@@ -42,48 +42,58 @@ pub(crate) struct IdentityCounts {
     pub(crate) after: usize,
 }
 
-impl SettlingSchedule {
+impl SettlingPollSchedule {
     pub(crate) fn new(poll: Duration) -> Self {
         let hastens_at = Duration::ZERO;
-        Self { poll, pause: poll, unsettled_until: None, was_connected: false, hastens_at }
+        Self {
+            poll,
+            pause: poll,
+            unsettled_until: None,
+            was_connected: false,
+            early_poll_allowed_at: hastens_at,
+        }
     }
 
-    pub(crate) fn set_poll(&mut self, poll: Duration) {
+    pub(crate) fn set_poll_interval(&mut self, poll: Duration) {
         self.poll = poll;
     }
 
     /// Handles a new connection to the broker. If it replaces a lost one, the nodes have probably
     /// lost theirs too, so this is a disturbance. The first connection only makes readings more
     /// frequent, because a gateway usually restarts while the nodes stay connected.
-    pub(crate) fn on_connected(&mut self, now: Duration) {
+    pub(crate) fn on_broker_connected(&mut self, now: Duration) {
         self.pause = PAUSE_MIN;
         if std::mem::replace(&mut self.was_connected, true) {
-            self.disturb(now);
+            self.start_settling_period(now);
         }
     }
 
     /// Compares a reading with the previous one. Many nodes come or go at once when another server
     /// of the cluster restarts, or a network in between fails.
-    pub(crate) fn on_counted(&mut self, counts: IdentityCounts, now: Duration) {
-        let IdentityCounts { before, seen, after } = counts;
+    pub(crate) fn detect_mass_node_change(
+        &mut self,
+        counts: IdentityCountsAroundPoll,
+        now: Duration,
+    ) {
+        let IdentityCountsAroundPoll { before, seen, after } = counts;
         let change = before.saturating_sub(after).max(after.saturating_sub(before + seen));
         if change >= CHANGE_MIN && change > before / 10 {
-            self.disturb(now);
+            self.start_settling_period(now);
         }
     }
 
     /// Handles the end of a reading that began at this time.
-    pub(crate) fn on_read(&mut self, began: Duration) {
+    pub(crate) fn on_poll_finished(&mut self, began: Duration) {
         self.unsettled_until.take_if(|until| *until <= began);
     }
 
     /// Returns true if nodes had had time to return when the last reading began.
-    pub(crate) fn is_settled(&self) -> bool {
+    pub(crate) fn have_nodes_had_time_to_reconnect(&self) -> bool {
         self.unsettled_until.is_none()
     }
 
     /// Returns the pause before the next reading, and doubles the one after it.
-    pub(crate) fn next_pause(&mut self) -> Duration {
+    pub(crate) fn take_pause_before_next_poll(&mut self) -> Duration {
         let pause = self.pause.min(self.poll);
         self.pause = pause * 2;
         pause
@@ -91,15 +101,15 @@ impl SettlingSchedule {
 
     /// Returns true if the next reading may start early, because there is a sign that the last one
     /// is outdated. Any node can cause such signs, so only one is accepted in each [`RETURN_TIME`].
-    pub(crate) fn may_read_early(&mut self, now: Duration) -> bool {
-        let may = self.hastens_at <= now;
+    pub(crate) fn try_claim_early_poll(&mut self, now: Duration) -> bool {
+        let may = self.early_poll_allowed_at <= now;
         if may {
-            self.hastens_at = now + RETURN_TIME;
+            self.early_poll_allowed_at = now + RETURN_TIME;
         }
         may
     }
 
-    fn disturb(&mut self, now: Duration) {
+    fn start_settling_period(&mut self, now: Duration) {
         self.pause = PAUSE_MIN;
         self.unsettled_until = Some(now + RETURN_TIME.min(self.poll));
     }

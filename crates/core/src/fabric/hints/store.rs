@@ -57,12 +57,12 @@ struct StoredAdvert {
 pub(crate) struct GatewayHints {
     /// True if the gateway can read the subscription lists of its brokers.
     pub(crate) monitors: bool,
-    collectives: BTreeMap<Collective, CollectiveIndex>,
+    collectives: BTreeMap<Collective, CollectiveHintIndex>,
 }
 
 /// The hints of one gateway about one collective.
 #[derive(Debug)]
-pub(crate) struct CollectiveIndex {
+pub(crate) struct CollectiveHintIndex {
     /// True if the gateway advertises complete hints and all its filters have arrived.
     pub(crate) complete: bool,
     pub(crate) hints: CollectiveHints,
@@ -84,27 +84,27 @@ impl HintStore {
     }
 
     /// Changes the limit on summaries. Those beyond a lower limit stay.
-    pub(crate) fn set_limit(&mut self, gateways_max: usize) {
+    pub(crate) fn set_gateways_max(&mut self, gateways_max: usize) {
         self.gateways_max = gateways_max;
     }
 
     /// Stores an advert with hints, if it is newer than the known one.
-    pub(crate) fn take(&mut self, advert: Advert, now: Duration) -> Taken {
+    pub(crate) fn store_if_newer(&mut self, advert: Advert, now: Duration) -> Taken {
         let key = advert.draft.key();
         let known = self.entries.get(&key).map(|entry| &entry.advert.draft);
         let taken = known.map_or(Taken::Changed, |known| Taken::compare(&advert.draft, known));
         if taken == Taken::Known {
             return taken;
         }
-        if !self.make_room(&key, &advert) {
+        if !self.evict_until_fits(&key, &advert) {
             return Taken::Full;
         }
         let (region, gateway) = (advert.draft.region.clone(), key.gateway.clone());
         self.wake = self.wake.or(Some(now + self.expiry));
-        self.bytes += weight(&advert);
+        self.bytes += counted_bytes(&advert);
         if let Some(old) = self.entries.insert(key.clone(), StoredAdvert { advert, refreshed: now })
         {
-            self.bytes = self.bytes.saturating_sub(weight(&old.advert));
+            self.bytes = self.bytes.saturating_sub(counted_bytes(&old.advert));
         }
         if taken == Taken::Changed {
             self.rebuild_index(&region, &gateway);
@@ -113,12 +113,12 @@ impl HintStore {
     }
 
     /// Makes room for an advert. Returns false if there is not enough room.
-    fn make_room(&mut self, key: &AdvertKey, advert: &Advert) -> bool {
+    fn evict_until_fits(&mut self, key: &AdvertKey, advert: &Advert) -> bool {
         if matches!(key.kind, AdvertKind::HintsPart(index) if index >= HINT_PARTS_MAX) {
             return false;
         }
         while !self.has_room(key, advert) {
-            if !self.evict_from_largest(&advert.draft.region, weight(advert)) {
+            if !self.evict_from_largest_region(&advert.draft.region, counted_bytes(advert)) {
                 return false;
             }
         }
@@ -126,27 +126,30 @@ impl HintStore {
     }
 
     fn has_room(&self, key: &AdvertKey, advert: &Advert) -> bool {
-        let before = self.entries.get(key).map(|entry| weight(&entry.advert));
+        let before = self.entries.get(key).map(|entry| counted_bytes(&entry.advert));
         let gateways = || self.by_region.values().map(BTreeMap::len).sum::<usize>();
         let is_new_gateway = key.kind == AdvertKind::Hints && before.is_none();
-        self.bytes - before.unwrap_or(0) + weight(advert) <= self.bytes_max
+        self.bytes - before.unwrap_or(0) + counted_bytes(advert) <= self.bytes_max
             && (!is_new_gateway || gateways() < self.gateways_max)
     }
 
     /// Removes the hints of one gateway of the region that uses the most space. Does nothing if
     /// `region` would use at least as much with `more` bytes, so that a region cannot grow at the
     /// expense of smaller ones. Returns true if hints were removed.
-    fn evict_from_largest(&mut self, region: &RegionId, more: u64) -> bool {
+    fn evict_from_largest_region(&mut self, region: &RegionId, added_bytes: u64) -> bool {
         let mut taken: BTreeMap<&RegionId, u64> = BTreeMap::new();
         for entry in self.entries.values() {
-            *taken.entry(&entry.advert.draft.region).or_default() += weight(&entry.advert) + 1;
+            *taken.entry(&entry.advert.draft.region).or_default() +=
+                counted_bytes(&entry.advert) + 1;
         }
-        let newcomer = taken.remove(region).unwrap_or_default() + more + 1;
+        let newcomer = taken.remove(region).unwrap_or_default() + added_bytes + 1;
         let Some((largest, bytes)) = taken.into_iter().max_by_key(|(_, bytes)| *bytes) else {
             return false;
         };
-        let its = |(_, entry): &(&AdvertKey, &StoredAdvert)| entry.advert.draft.region == *largest;
-        let last = self.entries.iter().rev().find(its).map(|(key, _)| key.gateway.clone());
+        let is_of_largest =
+            |(_, entry): &(&AdvertKey, &StoredAdvert)| entry.advert.draft.region == *largest;
+        let last =
+            self.entries.iter().rev().find(is_of_largest).map(|(key, _)| key.gateway.clone());
         let (Some(gateway), true) = (last, newcomer < bytes) else { return false };
         self.forget(&gateway);
         true
@@ -154,10 +157,11 @@ impl HintStore {
 
     /// Removes all hints of a gateway.
     pub(crate) fn forget(&mut self, gateway: &GatewayId) {
-        let gone: Vec<AdvertKey> = self.adverts_of(gateway).map(|(key, _)| key.clone()).collect();
+        let gone: Vec<AdvertKey> =
+            self.stored_adverts_by(gateway).map(|(key, _)| key.clone()).collect();
         for key in gone {
             if let Some(old) = self.entries.remove(&key) {
-                self.bytes = self.bytes.saturating_sub(weight(&old.advert));
+                self.bytes = self.bytes.saturating_sub(counted_bytes(&old.advert));
             }
         }
         for gateways in self.by_region.values_mut() {
@@ -168,29 +172,29 @@ impl HintStore {
 
     /// Returns the region that advertises hints of a gateway with this name.
     pub(crate) fn region_of(&self, gateway: &GatewayId) -> Option<&RegionId> {
-        self.adverts_of(gateway).next().map(|(_, entry)| &entry.advert.draft.region)
+        self.stored_adverts_by(gateway).next().map(|(_, entry)| &entry.advert.draft.region)
     }
 
     pub(crate) fn adverts_by<'a>(
         &'a self,
         gateway: &'a GatewayId,
     ) -> impl Iterator<Item = &'a Advert> {
-        self.adverts_of(gateway).map(|(_, entry)| &entry.advert)
+        self.stored_adverts_by(gateway).map(|(_, entry)| &entry.advert)
     }
 
     /// Returns all adverts with hints of a gateway.
-    fn adverts_of<'a>(
+    fn stored_adverts_by<'a>(
         &'a self,
         gateway: &GatewayId,
     ) -> impl Iterator<Item = (&'a AdvertKey, &'a StoredAdvert)> {
         self.entries
-            .range(summary_of(gateway)..)
+            .range(summary_advert_key(gateway)..)
             .take_while(move |(key, _)| key.gateway == *gateway)
     }
 
     /// Starts the expiry time of a gateway's hints, because links no longer lead to it.
-    pub(crate) fn start_expiry(&mut self, gateway: &GatewayId, now: Duration) {
-        let entries = self.entries.range_mut(summary_of(gateway)..);
+    pub(crate) fn start_expiry_timer(&mut self, gateway: &GatewayId, now: Duration) {
+        let entries = self.entries.range_mut(summary_advert_key(gateway)..);
         for (_, entry) in entries.take_while(|(key, _)| key.gateway == *gateway) {
             entry.refreshed = now;
             self.wake = self.wake.or(Some(now + self.expiry));
@@ -210,22 +214,24 @@ impl HintStore {
         let gone: Vec<GatewayId> =
             gone.map(|(key, _)| key).filter(summaries).map(|key| key.gateway.clone()).collect();
         for gateway in gone {
-            self.keep_former(&gateway, now);
-            if let Some(old) = self.entries.remove(&summary_of(&gateway)) {
-                self.bytes = self.bytes.saturating_sub(weight(&old.advert));
+            self.keep_as_last_expired_hints(&gateway, now);
+            if let Some(old) = self.entries.remove(&summary_advert_key(&gateway)) {
+                self.bytes = self.bytes.saturating_sub(counted_bytes(&old.advert));
             }
         }
-        let is_over = |entry: &StoredAdvert| old(entry) && self.is_orphan(&entry.advert.draft);
+        let is_over = |entry: &StoredAdvert| {
+            old(entry) && self.is_filter_part_without_summary(&entry.advert.draft)
+        };
         let orphans = self.entries.iter().filter(|(_, entry)| is_over(entry));
         let orphans: Vec<AdvertKey> = orphans.map(|(key, _)| key.clone()).collect();
         for key in orphans {
             if let Some(old) = self.entries.remove(&key) {
-                self.bytes = self.bytes.saturating_sub(weight(&old.advert));
+                self.bytes = self.bytes.saturating_sub(counted_bytes(&old.advert));
             }
         }
         let entries = &self.entries;
         for gateways in self.by_region.values_mut() {
-            gateways.retain(|gateway, _| entries.contains_key(&summary_of(gateway)));
+            gateways.retain(|gateway, _| entries.contains_key(&summary_advert_key(gateway)));
         }
         self.by_region.retain(|_, gateways| !gateways.is_empty());
         self.wake = self
@@ -238,8 +244,8 @@ impl HintStore {
 
     /// Moves a gateway's expiring hints to `former`. Hints without a reading of the brokers do not
     /// replace those that are already there.
-    fn keep_former(&mut self, gateway: &GatewayId, now: Duration) {
-        let bytes = self.adverts_by(gateway).map(weight).sum();
+    fn keep_as_last_expired_hints(&mut self, gateway: &GatewayId, now: Duration) {
+        let bytes = self.adverts_by(gateway).map(counted_bytes).sum();
         let Some(region) = self.region_of(gateway).cloned() else { return };
         let Some(hints) = self.by_region.get_mut(&region).and_then(|all| all.remove(gateway))
         else {
@@ -258,7 +264,7 @@ impl HintStore {
     }
 
     /// Returns the last hints of a region, if all its hints have expired.
-    pub(crate) fn former(&self, region: &RegionId) -> Option<&GatewayHints> {
+    pub(crate) fn last_expired_hints(&self, region: &RegionId) -> Option<&GatewayHints> {
         let former = self.former.get(region, Duration::ZERO).map(|(hints, _)| hints);
         former.filter(|_| !self.by_region.contains_key(region))
     }
@@ -278,12 +284,16 @@ impl HintStore {
 
     /// Returns true for a part with filters that its gateway's summary does not include, or whose
     /// gateway has no summary.
-    pub(crate) fn is_orphan(&self, draft: &AdvertDraft) -> bool {
-        matches!(draft.content.kind(), AdvertKind::HintsPart(index) if index >= self.parts_of(&draft.gateway))
+    pub(crate) fn is_filter_part_without_summary(&self, draft: &AdvertDraft) -> bool {
+        matches!(draft.content.kind(), AdvertKind::HintsPart(index) if index >= self.filter_part_count(&draft.gateway))
     }
 
     /// Returns one part of a gateway's filters, and the time when it was last refreshed.
-    pub(crate) fn part(&self, gateway: &GatewayId, index: u16) -> Option<(&HintsPart, Duration)> {
+    pub(crate) fn filter_part_and_refresh_time(
+        &self,
+        gateway: &GatewayId,
+        index: u16,
+    ) -> Option<(&HintsPart, Duration)> {
         let key = AdvertKey { gateway: gateway.clone(), kind: AdvertKind::HintsPart(index) };
         let entry = self.entries.get(&key)?;
         let AdvertContent::HintsPart(part) = &entry.advert.draft.content else { return None };
@@ -291,9 +301,9 @@ impl HintStore {
     }
 
     /// Returns the number of parts that a gateway's summary names.
-    fn parts_of(&self, gateway: &GatewayId) -> u16 {
+    fn filter_part_count(&self, gateway: &GatewayId) -> u16 {
         let content =
-            self.entries.get(&summary_of(gateway)).map(|entry| &entry.advert.draft.content);
+            self.entries.get(&summary_advert_key(gateway)).map(|entry| &entry.advert.draft.content);
         if let Some(AdvertContent::Hints(hints)) = content { hints.parts } else { 0 }
     }
 
@@ -324,7 +334,8 @@ impl HintStore {
     /// Rebuilds the index of one gateway from its summary and the parts that belong to that
     /// summary.
     fn rebuild_index(&mut self, region: &RegionId, gateway: &GatewayId) {
-        let Some(StoredAdvert { advert, .. }) = self.entries.get(&summary_of(gateway)) else {
+        let Some(StoredAdvert { advert, .. }) = self.entries.get(&summary_advert_key(gateway))
+        else {
             return;
         };
         let AdvertContent::Hints(hints) = &advert.draft.content else { return };
@@ -343,7 +354,7 @@ impl HintStore {
     }
 
     /// Returns the gateways of a region that advertise the service.
-    pub(crate) fn service_hosts<'a>(
+    pub(crate) fn gateways_advertising_service<'a>(
         &'a self,
         region: &RegionId,
         collective: &'a Collective,
@@ -375,8 +386,11 @@ impl GatewayHints {
             // position.
             let shards = found.filter(|_| all).into_iter().flat_map(BTreeMap::values);
             let shards = shards.map(|filter| (*filter).clone()).collect();
-            let index =
-                CollectiveIndex { complete: hints.complete && all, hints: hints.clone(), shards };
+            let index = CollectiveHintIndex {
+                complete: hints.complete && all,
+                hints: hints.clone(),
+                shards,
+            };
             (collective.clone(), index)
         };
         Self {
@@ -385,32 +399,32 @@ impl GatewayHints {
         }
     }
 
-    pub(crate) fn get(&self, collective: &Collective) -> Option<&CollectiveIndex> {
+    pub(crate) fn get(&self, collective: &Collective) -> Option<&CollectiveHintIndex> {
         self.collectives.get(collective)
     }
 
-    pub(crate) fn collectives(&self) -> impl Iterator<Item = (&Collective, &CollectiveIndex)> {
+    pub(crate) fn collectives(&self) -> impl Iterator<Item = (&Collective, &CollectiveHintIndex)> {
         self.collectives.iter()
     }
 }
 
-impl CollectiveIndex {
+impl CollectiveHintIndex {
     /// Returns true if the collective may contain an identity. `false` is certain only if the hints
     /// are complete.
-    pub(crate) fn may_hold(&self, identity: IdentityHash) -> bool {
+    pub(crate) fn may_contain(&self, identity: IdentityHash) -> bool {
         let shards = u16::try_from(self.shards.len()).unwrap_or_default();
         let shard = usize::from(identity.shard(shards));
         self.shards.get(shard).is_some_and(|filter| filter.may_hold(identity))
     }
 }
 
-fn summary_of(gateway: &GatewayId) -> AdvertKey {
+fn summary_advert_key(gateway: &GatewayId) -> AdvertKey {
     AdvertKey { gateway: gateway.clone(), kind: AdvertKind::Hints }
 }
 
 /// Returns the bytes with which an advert counts towards the limit: its signed form plus its
 /// decoded form.
-fn weight(advert: &Advert) -> u64 {
+fn counted_bytes(advert: &Advert) -> u64 {
     let decoded = match &advert.draft.content {
         AdvertContent::HintsPart(part) => {
             part.slices.iter().map(|slice| slice.filter.bytes().len() + 48).sum()
@@ -448,14 +462,14 @@ mod tests {
     fn large_summaries_stay_within_the_limit_and_leave_room_for_other_regions() {
         let mut store = HintStore::new(100_000, 1024, EXPIRY);
         for number in 0..100 {
-            store.take(summary("xx", number, 100), Duration::ZERO);
+            store.store_if_newer(summary("xx", number, 100), Duration::ZERO);
         }
         for number in 0..100 {
-            store.take(summary("xx", number, 10_000), Duration::ZERO);
+            store.store_if_newer(summary("xx", number, 10_000), Duration::ZERO);
         }
         let kept: usize = store.entries.values().map(|entry| entry.advert.sealed.len()).sum();
         assert!((40_000..=50_000).contains(&kept), "{kept}");
-        assert_eq!(store.take(summary("us", 1, 5000), Duration::ZERO), Taken::Changed);
+        assert_eq!(store.store_if_newer(summary("us", 1, 5000), Duration::ZERO), Taken::Changed);
         store.expire(EXPIRY, |_| false);
         assert_eq!((store.entries.len(), store.bytes), (0, 0));
     }
@@ -463,8 +477,8 @@ mod tests {
     #[test]
     fn a_known_summary_may_grow_while_the_number_of_gateways_is_at_its_limit() {
         let mut store = HintStore::new(100_000, 1, EXPIRY);
-        store.take(summary("us", 1, 100), Duration::ZERO);
-        assert_eq!(store.take(summary("us", 1, 200), Duration::ZERO), Taken::Refreshed);
-        assert_eq!(store.take(summary("us", 2, 100), Duration::ZERO), Taken::Full);
+        store.store_if_newer(summary("us", 1, 100), Duration::ZERO);
+        assert_eq!(store.store_if_newer(summary("us", 1, 200), Duration::ZERO), Taken::Refreshed);
+        assert_eq!(store.store_if_newer(summary("us", 2, 100), Duration::ZERO), Taken::Full);
     }
 }

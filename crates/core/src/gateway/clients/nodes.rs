@@ -6,13 +6,13 @@
 use antiphon_wire::reach::{Nodes, ReachQuestion, RegionReport};
 
 use crate::{
-    RegionView, delivery::records::Records, fabric::hints::CollectiveIndex,
+    RegionView, delivery::records::Records, fabric::hints::CollectiveHintIndex,
     gateway::parts::view::FabricView,
 };
 
 /// The hints of one gateway about the collective of a question.
 struct Witness<'a> {
-    index: &'a CollectiveIndex,
+    index: &'a CollectiveHintIndex,
     has_monitors: bool,
     /// True if its broker is joined to that of another region, whose nodes get its requests too.
     is_joined: bool,

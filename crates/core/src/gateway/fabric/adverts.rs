@@ -125,7 +125,7 @@ impl Adverts {
         self.refresh = config.periods.advert_refresh;
         self.sharing.sites.reconfigure(config);
         self.database.set_limit(config.limits.gateways_max);
-        self.hints.set_limit(config.limits.gateways_max);
+        self.hints.set_gateways_max(config.limits.gateways_max);
     }
 
     pub(crate) const fn database(&self) -> &Database {
@@ -284,7 +284,7 @@ impl Adverts {
     pub(crate) fn take(&mut self, advert: &Advert, now: Now) -> Taken {
         self.forget_withdrawn(&advert.draft, now);
         if advert.draft.content.kind().is_hint() {
-            self.hints.take(advert.clone(), now.mono)
+            self.hints.store_if_newer(advert.clone(), now.mono)
         } else {
             self.database.take(advert, now.mono)
         }

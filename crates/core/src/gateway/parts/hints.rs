@@ -15,8 +15,8 @@ use crate::{
     Action, AdvertContent, CollectiveHints, Config, GatewayId, GatewayState, Hints, IdentityHash,
     InterestRead, Now,
     fabric::hints::{
-        Advertised, DuplicateFinder, GatewayHints, HintStore, IdentityCounts, Layout, LocalHints,
-        SettlingSchedule,
+        Advertised, DuplicateFinder, GatewayHints, HintStore, IdentityCountsAroundPoll, Layout,
+        LocalHints, SettlingPollSchedule,
     },
     gateway::parts::{broker::Broker, nodes::KnownNodes, view::FabricView},
 };
@@ -47,7 +47,7 @@ pub(crate) struct Hinting {
     audience: Audience,
     /// Identities that other regions have too.
     duplicates: DuplicateFinder,
-    settling: SettlingSchedule,
+    settling: SettlingPollSchedule,
     /// When the current reading began.
     reading: Option<Now>,
     /// True if the configuration has changed since the current reading began.
@@ -79,7 +79,7 @@ impl Hinting {
             lookups: Lookups::default(),
             audience: Audience::default(),
             duplicates: DuplicateFinder::default(),
-            settling: SettlingSchedule::new(hints.poll),
+            settling: SettlingPollSchedule::new(hints.poll),
             reading: None,
             outdated: false,
             next_read: None,
@@ -113,7 +113,7 @@ impl Hinting {
 
     /// Corrects the dates of readings after the wall clock has jumped.
     pub(crate) fn follow_clock(&mut self, now: Now) {
-        for began in self.reading.iter_mut().chain(self.local.read_mut()) {
+        for began in self.reading.iter_mut().chain(self.local.last_poll_start_mut()) {
             began.unix = now.date_of(*began);
         }
     }
@@ -125,7 +125,7 @@ impl Hinting {
 
     /// Returns true if our hints are complete: nodes that they do not list are not in our region.
     pub(crate) fn has_complete(&self) -> bool {
-        self.complete && self.settling.is_settled()
+        self.complete && self.settling.have_nodes_had_time_to_reconnect()
     }
 
     /// Returns true if every server was read recently, even if nodes are still reconnecting.
@@ -149,7 +149,7 @@ impl Hinting {
     ) -> Result<u16, Option<Duration>> {
         let mut soonest: Option<Duration> = None;
         for index in &self.dirty {
-            let built = store.part(us, *index);
+            let built = store.filter_part_and_refresh_time(us, *index);
             let ready = built.filter(|(part, _)| part.generation == self.generation);
             let ready = ready.map_or(Duration::ZERO, |(_, at)| at + PART_SPACING);
             if ready <= now {
@@ -164,7 +164,7 @@ impl Hinting {
         self.reading = None;
         self.next_read = (up & config.hints.monitors).then_some(now.mono);
         if up {
-            self.settling.on_connected(now.mono);
+            self.settling.on_broker_connected(now.mono);
         } else {
             // Startup events are missed from here on.
             self.local.mark_incomplete();
@@ -180,7 +180,7 @@ impl Hinting {
             return;
         }
         self.local.reconfigure(export, &hints.identities, hints.poll);
-        self.settling.set_poll(hints.poll);
+        self.settling.set_poll_interval(hints.poll);
         self.outdated = self.reading.is_some();
         self.next_read = self.next_read.map(|_| now.mono);
         self.dirty = (0..self.layout.len()).collect();
@@ -194,7 +194,7 @@ impl Hinting {
         config: &Config,
         now: Now,
     ) -> Option<Action> {
-        if self.local.expire(now.mono, !self.reads) {
+        if self.local.expire_old_identities(now.mono, !self.reads) {
             self.touch(now);
         }
         if self.reading.is_some_and(|began| began.mono + READING_MAX <= now.mono) {
@@ -231,20 +231,23 @@ impl Hinting {
             return;
         }
         let has_succeeded = reading.complete || reading.is_share;
-        let counts = self.local.counts();
+        let counts = self.local.polled_and_recent_counts();
         for name in &reading.names {
             self.duplicates.on_name(IdentityHash::of(name), name, now.mono);
         }
         self.duplicates.on_own_nodes(began.mono, now.mono);
-        self.local.on_read(reading, began);
+        self.local.apply_poll_result(reading, began);
         let Self { local, settling, .. } = self;
-        if let Some(((before, seen), (after, _))) = counts.zip(local.counts()) {
-            settling.on_counted(IdentityCounts { before, seen, after }, now.mono);
+        if let Some(((before, seen), (after, _))) = counts.zip(local.polled_and_recent_counts()) {
+            settling.detect_mass_node_change(
+                IdentityCountsAroundPoll { before, seen, after },
+                now.mono,
+            );
         }
-        settling.on_read(began.mono);
+        settling.on_poll_finished(began.mono);
         let poll = config.hints.poll;
         let longest = if has_succeeded { poll } else { (poll / 4).max(RETRY_MIN) };
-        self.next_read = Some(now.mono + settling.next_pause().min(longest));
+        self.next_read = Some(now.mono + settling.take_pause_before_next_poll().min(longest));
         self.dirty = (0..self.layout.len()).collect();
         self.touch(now);
     }
@@ -252,7 +255,7 @@ impl Hinting {
     /// Adds services to our hints before the next reading shows them.
     pub(crate) fn on_services_found(&mut self, services: Vec<(Collective, Agent)>, now: Now) {
         for (collective, agent) in services {
-            if self.reads && self.local.on_service(&collective, agent, now.mono) {
+            if self.reads && self.local.on_service_found(&collective, agent, now.mono) {
                 self.touch(now);
             }
         }
@@ -262,7 +265,8 @@ impl Hinting {
     pub(crate) fn on_nodes_changed(&mut self, nodes: &KnownNodes, now: Now) {
         // Other gateways expect answers for as long as the hints list an identity.
         let has_emptied = self.local.collectives().any(|(collective, known)| {
-            !known.read().is_empty() && nodes.expected_by_list(collective) == Some(false)
+            !known.polled_identities().is_empty()
+                && nodes.expected_by_list(collective) == Some(false)
         });
         if has_emptied {
             self.on_outdated_reading(now);
@@ -283,9 +287,9 @@ impl Hinting {
         if !self.duplicates.is_empty() {
             self.duplicates.on_name(identity, name, now.mono);
         }
-        if self.local.knows(collective, identity)
+        if self.local.knows_identity(collective, identity)
             || Identity::try_from(name).is_err()
-            || !self.local.on_seen(collective, identity, now.mono)
+            || !self.local.on_node_seen(collective, identity, now.mono)
         {
             return;
         }
@@ -303,7 +307,7 @@ impl Hinting {
 
     /// Handles a sign that the last reading no longer shows our region's nodes and services.
     pub(crate) fn on_outdated_reading(&mut self, now: Now) {
-        if self.reads && self.settling.may_read_early(now.mono) {
+        if self.reads && self.settling.try_claim_early_poll(now.mono) {
             self.hasten_reading(now);
         }
     }
@@ -327,7 +331,7 @@ impl Hinting {
         let FabricView { config, now: Now { mono: now, .. }, .. } = view;
         // A gateway that has read the brokers advertises all identities, the others only those that
         // no sibling advertises.
-        let has_read = self.local.read_at() > Duration::ZERO;
+        let has_read = self.local.last_poll_date() > Duration::ZERO;
         let advertised = Advertised { except: if has_read { &[] } else { siblings } };
         if std::mem::take(&mut self.stale) {
             self.lay_out(Layout::new(&self.local, advertised));
@@ -337,7 +341,9 @@ impl Hinting {
                 self.dirty.remove(&index);
                 self.due = now + PACE;
                 let part = self.layout.build(index, self.generation, &self.local, advertised);
-                let is_new = store.part(&config.gateway, index).is_none_or(|(old, _)| *old != part);
+                let is_new = store
+                    .filter_part_and_refresh_time(&config.gateway, index)
+                    .is_none_or(|(old, _)| *old != part);
                 is_new.then(|| AdvertContent::HintsPart(Arc::new(part)))
             }
             Err(next_part) => {
@@ -376,7 +382,7 @@ impl Hinting {
             ..Hints::default()
         };
         // All siblings have the same list, so only one advertises its changes.
-        let list = Some(nodes).filter(|_| self.reads || !local.read_at().is_zero());
+        let list = Some(nodes).filter(|_| self.reads || !local.last_poll_date().is_zero());
         for (collective, known) in local.collectives() {
             let disconnected = list.map_or(0, |list| list.absent(collective));
             let by_list = list.and_then(|list| list.expected_by_list(collective));
@@ -395,7 +401,7 @@ impl Hinting {
                     identities,
                     disconnected,
                     expects_nodes,
-                    read: local.read_at(),
+                    read: local.last_poll_date(),
                     agents: known.agents.clone(),
                     services: known.services.clone(),
                 };

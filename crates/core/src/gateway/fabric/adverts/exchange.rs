@@ -313,7 +313,7 @@ impl Adverts {
     /// Returns true if an advert is held, because links lead to its creator. Only such adverts
     /// count in checksums, and can be renewed.
     fn holds(&self, draft: &AdvertDraft) -> bool {
-        self.database.is_held(draft) && !self.hints.is_orphan(draft)
+        self.database.is_held(draft) && !self.hints.is_filter_part_without_summary(draft)
     }
 
     /// Sends the owed adverts that a peer can accept, and asks for renewals of the others.

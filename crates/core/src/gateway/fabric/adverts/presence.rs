@@ -203,7 +203,7 @@ impl Adverts {
         let next_hops = self.find_next_hops(peers, |_| true, |_| true);
         let held = self.holdable(next_hops.keys(), &doubted);
         for gateway in self.database.hold(held, now) {
-            self.hints.start_expiry(&gateway, now);
+            self.hints.start_expiry_timer(&gateway, now);
         }
         let database = &self.database;
         let absent = database.topologies().filter(|(gateway, ..)| !database.holds(gateway));

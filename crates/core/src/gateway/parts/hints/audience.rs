@@ -29,7 +29,8 @@ impl Hinting {
     pub(crate) fn has_reading(&self, view: FabricView<'_>) -> bool {
         let advertised = view.adverts.hints().of_region(view.region());
         let mut advertised = advertised.flat_map(|(_, hints)| hints.collectives());
-        !self.local.read_at().is_zero() || advertised.any(|(_, index)| !index.hints.read.is_zero())
+        !self.local.last_poll_date().is_zero()
+            || advertised.any(|(_, index)| !index.hints.read.is_zero())
     }
 
     /// Notes messages of a request that are published here. `messages` includes its earlier ones.

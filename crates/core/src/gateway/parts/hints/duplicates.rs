@@ -39,7 +39,7 @@ impl Hinting {
             for (collective, index) in
                 hints.collectives().filter(|(collective, _)| meant(collective))
             {
-                if config.export.contains(collective) && index.may_hold(identity) {
+                if config.export.contains(collective) && index.may_contain(identity) {
                     let suspect = Suspect { gateway, collective, identity, name };
                     self.duplicates.on_match(suspect, now.mono);
                 }
@@ -63,8 +63,8 @@ impl Hinting {
         let Some((index, known)) = index.zip(known) else {
             return self.duplicates.go_on(step, None, collectives(), now.mono);
         };
-        let (some, next) = known.identities_from(step.from, STEP);
-        for identity in some.into_iter().filter(|identity| index.may_hold(*identity)) {
+        let (some, next) = known.page_of_identities(step.from, STEP);
+        for identity in some.into_iter().filter(|identity| index.may_contain(*identity)) {
             let (gateway, collective) = (&step.gateway, &step.collective);
             let suspect = Suspect { gateway, collective, identity, name: "" };
             if !self.duplicates.is_denied(suspect) {
@@ -83,7 +83,7 @@ impl Hinting {
     fn review_duplicates(&mut self, alarms: &mut Alarms, config: &Config, now: Now) -> Vec<Action> {
         let (local, is_sure) = (&self.local, !self.is_unsure_of_nodes(config));
         let ours = |collective: &Collective, identity| {
-            is_sure && local.get(collective).is_some_and(|known| known.holds(identity))
+            is_sure && local.get(collective).is_some_and(|known| known.knows_identity(identity))
         };
         let over = self.duplicates.retain(|_, identity, duplicate| {
             !duplicate.is_over(now.mono) && ours(&duplicate.collective, identity)
@@ -204,7 +204,7 @@ impl Hinting {
     ) -> bool {
         let known = self.local.get(&call.collective);
         (!self.is_unsure_of_nodes(view.config) || members.is_sibling(&call.from, view))
-            && known.is_some_and(|known| known.holds(node.identity))
+            && known.is_some_and(|known| known.knows_identity(node.identity))
     }
 
     /// Records the nodes that another region certainly has and that our region has too.

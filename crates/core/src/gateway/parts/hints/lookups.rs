@@ -142,8 +142,8 @@ impl Hinting {
         if *region == view.me.region
             && let Some(known) = self.local.get(collective)
         {
-            hint.read = self.local.read_at();
-            if known.holds(identity) {
+            hint.read = self.local.last_poll_date();
+            if known.knows_identity(identity) {
                 return Hint { holding: Holding::Yes, ..hint };
             }
             if self.has_complete() {
@@ -156,7 +156,7 @@ impl Hinting {
                 continue;
             }
             hint.read = hint.read.max(index.hints.read);
-            if index.may_hold(identity) {
+            if index.may_contain(identity) {
                 return Hint { holding: Holding::Yes, ..hint };
             }
             if index.complete
@@ -176,12 +176,12 @@ impl Hinting {
         identity: IdentityHash,
         view: FabricView<'a>,
     ) -> Listing<'a> {
-        if self.local.knows(Some(collective), identity) {
+        if self.local.knows_identity(Some(collective), identity) {
             return Listing::Listed;
         }
         let matching =
             view.adverts.hints().of_region(view.region()).filter_map(|(gateway, hints)| {
-                let index = hints.get(collective).filter(|index| index.may_hold(identity))?;
+                let index = hints.get(collective).filter(|index| index.may_contain(identity))?;
                 let answers = *gateway != view.me.gateway
                     && view.adverts.is_live(gateway, &view.fabric.routes);
                 answers.then_some((index.hints.read, gateway))
@@ -216,10 +216,9 @@ impl Hinting {
     /// Returns true if the replies of our region may be too much for one connection. The hints of
     /// siblings count too, so that all gateways of a region take equal shares.
     pub(crate) fn has_many_nodes(&self, view: FabricView<'_>) -> bool {
-        let own = self
-            .local
-            .collectives()
-            .map(|(_, known)| (known.read().len() + known.fresh_len()) as u64);
+        let own = self.local.collectives().map(|(_, known)| {
+            (known.polled_identities().len() + known.recent_identity_count()) as u64
+        });
         let advertised = view.adverts.hints().of_region(view.region());
         let advertised = advertised.flat_map(|(_, hints)| hints.collectives());
         own.chain(advertised.map(|(_, index)| index.hints.identities))

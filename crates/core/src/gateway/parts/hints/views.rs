@@ -7,7 +7,7 @@ use antiphon_wire::Collective;
 use super::Hinting;
 use crate::{
     Config, GatewayId, HintView, InterestView, RegionId,
-    fabric::hints::CollectiveIndex,
+    fabric::hints::CollectiveHintIndex,
     gateway::parts::{broker::Broker, view::FabricView},
 };
 
@@ -17,10 +17,10 @@ impl Hinting {
         InterestView {
             monitors: config.hints.monitors,
             reads: self.reads(),
-            servers: local.servers(),
+            servers: local.polled_server_count(),
             complete: self.has_read_all(),
-            read: some(local.read_at()),
-            problem: local.problem().to_owned(),
+            read: some(local.last_poll_date()),
+            problem: local.last_poll_problem().to_owned(),
             waiting: broker.waiting_service_requests(),
         }
     }
@@ -61,7 +61,7 @@ fn some(read: Duration) -> Option<Duration> {
     (read > Duration::ZERO).then_some(read)
 }
 
-fn add(view: &mut HintView, gateway: &GatewayId, index: &CollectiveIndex) {
+fn add(view: &mut HintView, gateway: &GatewayId, index: &CollectiveHintIndex) {
     let hints = &index.hints;
 
     view.identities = view.identities.max(hints.identities);

@@ -14,7 +14,8 @@ impl<'a> FabricView<'a> {
         agent: &str,
     ) -> bool {
         // A suspect link counts, because it may only be slow. Its cost lets any other region win.
-        let mut hosts = self.adverts.hints().service_hosts(region, collective, agent);
+        let mut hosts =
+            self.adverts.hints().gateways_advertising_service(region, collective, agent);
         hosts.any(|gateway| self.adverts.route_to_active(gateway, &self.fabric.routes).is_some())
     }
 
@@ -26,8 +27,13 @@ impl<'a> FabricView<'a> {
         collective: &Collective,
         agent: &str,
     ) -> bool {
-        let former = self.adverts.hints().former(region).and_then(|hints| hints.get(collective));
-        self.adverts.hints().service_hosts(region, collective, agent).next().is_some()
+        let former =
+            self.adverts.hints().last_expired_hints(region).and_then(|hints| hints.get(collective));
+        self.adverts
+            .hints()
+            .gateways_advertising_service(region, collective, agent)
+            .next()
+            .is_some()
             || former.is_some_and(|index| index.hints.services.contains(agent))
     }
 
@@ -56,13 +62,14 @@ impl<'a> FabricView<'a> {
             return false;
         }
         let store = self.adverts.hints();
-        let last = store.of_region(region).map(|(_, hints)| hints).chain(store.former(region));
+        let last =
+            store.of_region(region).map(|(_, hints)| hints).chain(store.last_expired_hints(region));
         let mut last = last.filter_map(|hints| hints.get(collective));
         if self.adverts.database().gateways_of(region).next().is_some() {
             // Its link may return while the request waits, so only complete hints rule it out.
             return last.any(|index| index.complete);
         }
-        last.all(|index| !index.may_hold(node))
+        last.all(|index| !index.may_contain(node))
     }
 
     /// Returns the active gateways of a region that have a broker and can be reached, each with its
