@@ -96,7 +96,7 @@ const STEPS: &[Step] = &[
     step(Gateway::update_duplicates, Event),
     step(Gateway::update_lookups, Due(|it| it.hints.lookups_deadline())),
     // Publish and send.
-    step(Gateway::send_fallbacks, Changed(|it| it.ledger.fallbacks().has_ready())),
+    step(Gateway::send_ready_fallbacks, Changed(|it| it.ledger.fallbacks().has_ready())),
     step(Gateway::publish_reported, Due(|it| it.traffic.replays.next_deadline())),
     step(Gateway::publish_waiting, Changed(|it| it.broker.has_waiting_frames())),
     step(|it| it.actions.extend(it.traffic.replays.report(it.now)), Event),

@@ -67,9 +67,12 @@ impl Gateway {
     /// Keeps a copy of a request if its decision relies on hints that may be wrong. Returns the
     /// copy's id, which the caller must pass on to the request's frames, so that their receipts can
     /// be matched with it.
-    pub(crate) fn keep_fallback(&mut self, decided: DecidedRequest<'_>) -> Option<CopyId> {
+    pub(crate) fn keep_copy_in_case_hints_are_wrong(
+        &mut self,
+        decided: DecidedRequest<'_>,
+    ) -> Option<CopyId> {
         let DecidedRequest { request, decision, .. } = decided;
-        let left_out = left_out(&decision.candidates);
+        let left_out = regions_skipped_by_hints(&decision.candidates);
         // A rule's refusal is not reported while the node seems to be in our own region, where the
         // request needs no gateway. It must be reported if the node turns out not to be here.
         let refusal = decision.is_for_own_node.then(|| decision.refusal()).flatten();
@@ -92,7 +95,7 @@ impl Gateway {
         let first = if decision.accepted().next().is_none() {
             FirstAttempt::StayedLocal(refusal)
         } else {
-            FirstAttempt::Sent(published_regions(&request.target, &decision.candidates))
+            FirstAttempt::Sent(regions_of_first_attempt(&request.target, &decision.candidates))
         };
         let (target, since) = (request.target.clone(), self.now.mono);
         let request = self.ledger.fallbacks().kept_request(decided);
@@ -105,13 +108,13 @@ impl Gateway {
     }
 
     /// Makes the second attempt for all requests whose target was not where hints expected it.
-    pub(crate) fn send_fallbacks(&mut self) {
+    pub(crate) fn send_ready_fallbacks(&mut self) {
         let mut batch: Option<FallbackBatch> = None;
         for fallback in self.ledger.take_ready_fallbacks() {
-            let decision = self.decider().reconsider(&fallback);
-            self.record_reconsidered(&fallback, &decision);
+            let decision = self.decider().decide_for_skipped_regions(&fallback);
+            self.record_fallback_decision(&fallback, &decision);
             let Some(node) = fallback.target.only_node() else {
-                self.try_next_service(fallback, &decision);
+                self.send_to_next_service_region(fallback, &decision);
                 continue;
             };
             let is_other =
@@ -136,10 +139,11 @@ impl Gateway {
 
     /// Updates the request's record with the second decision. A request that had stayed in our
     /// region now counts as sent or as refused, and no longer as local.
-    fn record_reconsidered(&mut self, fallback: &Fallback, decision: &Decision) {
+    fn record_fallback_decision(&mut self, fallback: &Fallback, decision: &Decision) {
         let KeptRequest { head, payload, facts, .. } = &*fallback.request;
         let id = head.id.as_str();
-        let changed = decision.candidates.iter().filter(|candidate| !is_left_out(candidate));
+        let changed =
+            decision.candidates.iter().filter(|candidate| !is_skipped_by_hints(candidate));
         let changed: Vec<Candidate> = changed.cloned().collect();
         self.ledger.record(id, MessageOutcome::Reconsidered(&changed), self.now);
         let FirstAttempt::StayedLocal(refusal) = fallback.first else { return };
@@ -157,10 +161,12 @@ impl Gateway {
     }
 
     /// Sends a service request to the nearest remaining region, and keeps it for the others.
-    fn try_next_service(&mut self, fallback: Fallback, decision: &Decision) {
+    fn send_to_next_service_region(&mut self, fallback: Fallback, decision: &Decision) {
         let Some(region) = decision.accepted().next().cloned() else { return };
-        let mut outgoing = outgoing(&fallback.request, fallback.target.clone(), fallback.since);
-        let (expected, left_out) = (vec![region.clone()], left_out(&decision.candidates));
+        let mut outgoing =
+            outgoing_request_from_copy(&fallback.request, fallback.target.clone(), fallback.since);
+        let (expected, left_out) =
+            (vec![region.clone()], regions_skipped_by_hints(&decision.candidates));
         if !left_out.is_empty() {
             let fallback = Fallback { expected, left_out, ..fallback };
             let copy = self.ledger.keep_fallback(fallback, self.now.mono);
@@ -173,7 +179,10 @@ impl Gateway {
         for (region, identities) in identities {
             for some in identities.chunks(IDENTITIES_MAX) {
                 let target = Target::Directed { identities: some.to_vec() };
-                self.send_request(outgoing(&request, target, since), region.clone());
+                self.send_request(
+                    outgoing_request_from_copy(&request, target, since),
+                    region.clone(),
+                );
             }
         }
     }
@@ -183,7 +192,7 @@ impl Decider<'_> {
     /// Decides which of the regions that were left out get the request now. The checks are
     /// repeated, because halts, policies and joined brokers may have changed since the first
     /// decision.
-    fn reconsider(&self, fallback: &Fallback) -> Decision {
+    fn decide_for_skipped_regions(&self, fallback: &Fallback) -> Decision {
         let KeptRequest { head, facts, .. } = &*fallback.request;
         // A service request has left our region only because no local service took it.
         let service = Some(Interest::Absent);
@@ -223,25 +232,29 @@ impl Decider<'_> {
     }
 }
 
-fn outgoing(kept: &KeptRequest, target: Target, since: Duration) -> OutgoingRequest {
+fn outgoing_request_from_copy(
+    kept: &KeptRequest,
+    target: Target,
+    since: Duration,
+) -> OutgoingRequest {
     let (head, reply_to, payload) =
         (kept.head.clone(), kept.reply_to.clone(), kept.payload.clone());
     OutgoingRequest::new(IncomingRequest { head, target, reply_to, payload }, since, kept.record)
 }
 
 /// Returns the regions that do not get a request only because of hints.
-fn left_out(candidates: &[Candidate]) -> Vec<RegionId> {
-    let left_out = candidates.iter().filter(|candidate| is_left_out(candidate));
+fn regions_skipped_by_hints(candidates: &[Candidate]) -> Vec<RegionId> {
+    let left_out = candidates.iter().filter(|candidate| is_skipped_by_hints(candidate));
     left_out.map(|candidate| candidate.region.clone()).collect()
 }
 
-fn is_left_out(candidate: &Candidate) -> bool {
+fn is_skipped_by_hints(candidate: &Candidate) -> bool {
     matches!(&candidate.verdict, Verdict::Rejected(rejection) if rejection.is_by_hints())
 }
 
 /// Returns the regions in which the first attempt has published the request. There are none for a
 /// service request, because a second attempt means that no service took it.
-fn published_regions(target: &Target, candidates: &[Candidate]) -> Vec<RegionId> {
+fn regions_of_first_attempt(target: &Target, candidates: &[Candidate]) -> Vec<RegionId> {
     let is_published = !matches!(target, Target::Service { .. });
     let accepted = candidates.iter().filter(|candidate| is_published && candidate.is_accepted());
     accepted.map(|candidate| candidate.region.clone()).collect()

@@ -167,7 +167,7 @@ impl Gateway {
         let decided =
             DecidedRequest { request: &request, facts: &facts, decision: &decision, record };
         let is_forwarded = arrived.purpose != Purpose::Observe;
-        let kept = is_forwarded.then(|| self.keep_fallback(decided)).flatten();
+        let kept = is_forwarded.then(|| self.keep_copy_in_case_hints_are_wrong(decided)).flatten();
         if let Some(reason) = decision.rejection() {
             return Err(MessageRejection { is_recorded: true, ..reject(reason) });
         }
