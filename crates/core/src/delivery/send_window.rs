@@ -49,14 +49,14 @@ const PAUSE: Duration = Duration::from_secs(5);
 /// Limit: one entry for each frame that the session retains.
 #[derive(Debug, Default)]
 pub(crate) struct SendWindow {
-    frames: VecDeque<SentFrame>,
+    frames: VecDeque<FrameInFlight>,
     /// The bytes of all `flights`.
     in_flight: u64,
     /// The total weight of the express frames in flight that were sent beyond the window.
     beyond_window: u64,
     /// The number of the first frame whose compression has not been reported.
     unreported: u64,
-    delivered: DeliveredTotal,
+    delivered: AcknowledgedBytes,
     rate: RateEstimate,
     trip: Option<RoundTripEstimate>,
     /// True if the link held more than [`QUIET_BYTES`] since the last round trip was measured.
@@ -69,19 +69,19 @@ pub(crate) struct SendWindow {
 
 /// A frame that is sent, and not yet acknowledged.
 #[derive(Debug)]
-struct SentFrame {
+struct FrameInFlight {
     number: u64,
     bytes: u64,
     /// Its weight if it was sent beyond the window, otherwise 0.
     beyond_window: u64,
     /// The acknowledged total at the time when the frame was sent. The difference at its
     /// acknowledgement gives a sample of the rate.
-    before: DeliveredTotal,
+    before: AcknowledgedBytes,
 }
 
 /// The total of acknowledged bytes.
 #[derive(Clone, Copy, Debug, Default)]
-struct DeliveredTotal {
+struct AcknowledgedBytes {
     bytes: u64,
     /// The time of the last acknowledgement, or of the first frame after an empty link.
     at: Duration,
@@ -108,13 +108,13 @@ struct RoundTripEstimate {
 impl SendWindow {
     /// Returns true if another frame may be sent now. Its size does not matter, because a frame
     /// that is larger than the window could otherwise never be sent.
-    pub(crate) fn admits(&self, service: Service, now: Duration) -> bool {
-        self.in_flight < self.bytes_max(now)
+    pub(crate) fn may_send(&self, service: Service, now: Duration) -> bool {
+        self.in_flight < self.window_bytes(now)
             || (service == Service::Express && self.beyond_window < EXPRESS_BYTES_MAX)
     }
 
     /// Returns true if less is in flight than even the smallest window allows.
-    pub(crate) fn is_nearly_empty(&self) -> bool {
+    pub(crate) fn is_below_smallest_window(&self) -> bool {
         self.in_flight < BYTES_MIN
     }
 
@@ -123,8 +123,8 @@ impl SendWindow {
             // The idle time before this frame must not count in its sample of the rate.
             self.delivered.at = now;
         }
-        let beyond_window = if self.in_flight < self.bytes_max(now) { 0 } else { weight };
-        self.frames.push_back(SentFrame {
+        let beyond_window = if self.in_flight < self.window_bytes(now) { 0 } else { weight };
+        self.frames.push_back(FrameInFlight {
             number,
             bytes: weight,
             beyond_window,
@@ -137,14 +137,14 @@ impl SendWindow {
 
     /// Notes that the frames before number `next`, since the last call, shrank from `plain` bytes
     /// to `wire` bytes.
-    pub(crate) fn on_compressed(&mut self, next: u64, plain: u64, wire: u64) {
+    pub(crate) fn on_frames_compressed(&mut self, next: u64, plain: u64, wire: u64) {
         let first = self.frames.partition_point(|frame| frame.number < self.unreported);
         self.unreported = self.unreported.max(next);
         if wire >= plain {
             return;
         }
         for frame in self.frames.range_mut(first..).take_while(|frame| frame.number < next) {
-            let bytes = scale(frame.bytes, wire.into(), plain.into());
+            let bytes = mul_div(frame.bytes, wire.into(), plain.into());
             self.in_flight -= frame.bytes - bytes;
             frame.bytes = bytes;
         }
@@ -166,15 +166,15 @@ impl SendWindow {
         // far too high when TCP delivers many frames at once after a loss.
         let bytes = self.delivered.bytes - before.bytes;
         let took = now.saturating_sub(before.at).max(Duration::from_millis(1));
-        let rate = scale(bytes, Duration::from_secs(1).as_nanos(), took.as_nanos());
-        self.rate.raise(rate);
+        let rate = mul_div(bytes, Duration::from_secs(1).as_nanos(), took.as_nanos());
+        self.rate.raise_to_at_least(rate);
         if let Some(RoundTripEstimate { unloaded, .. }) = self.trip
             && bytes > QUIET_BYTES
             && took > unloaded * 5 / 4 + SLACK / 2
         {
-            self.on_saturated(rate, since_last, unloaded, now);
+            self.on_saturated_rate_sample(rate, since_last, unloaded, now);
         }
-        self.update();
+        self.recompute_window();
     }
 
     /// Adds the round trip of a ping.
@@ -192,34 +192,40 @@ impl SendWindow {
         // counts as part of the round trip.
         if self.measured <= START_BYTES {
             let held = self.in_flight.max(START_BYTES);
-            let ours = Duration::from_millis(scale(held, 1000, self.rate.ever.max(1).into()));
+            let ours = Duration::from_millis(mul_div(held, 1000, self.rate.ever.max(1).into()));
             unloaded = unloaded.max(trip.saturating_sub(ours));
         }
         self.trip = Some(RoundTripEstimate { latest: sample, unloaded });
-        self.update();
+        self.recompute_window();
     }
 
     /// Returns the round trip of the network without our frames; zero before the first ping.
-    pub(crate) fn round_trip(&self) -> Duration {
+    pub(crate) fn unloaded_round_trip(&self) -> Duration {
         self.trip.map_or(Duration::ZERO, |trip| trip.unloaded)
     }
 
     /// Forgets the frames of an epoch that has ended, but keeps the estimates of rate and round
     /// trip.
-    pub(crate) fn clear(&mut self) {
+    pub(crate) fn forget_frames_in_flight(&mut self) {
         self.frames.clear();
         self.in_flight = 0;
         self.beyond_window = 0;
         self.unreported = 0;
     }
 
-    fn bytes_max(&self, now: Duration) -> u64 {
+    fn window_bytes(&self, now: Duration) -> u64 {
         self.measured.max(if now < self.slow_until { BYTES_MIN } else { START_BYTES })
     }
 
     /// Handles a sample from frames that had to wait in the network. Only such a sample shows the
     /// true rate, and so may lower the estimate.
-    fn on_saturated(&mut self, rate: u64, lasted: Duration, trip: Duration, now: Duration) {
+    fn on_saturated_rate_sample(
+        &mut self,
+        rate: u64,
+        lasted: Duration,
+        trip: Duration,
+        now: Duration,
+    ) {
         self.rate.period += lasted;
         let period_ended = self.rate.period >= PERIOD_MIN.max(trip * 3);
         if period_ended {
@@ -231,8 +237,8 @@ impl SendWindow {
         }
     }
 
-    fn update(&mut self) {
-        let trip = self.round_trip();
+    fn recompute_window(&mut self) {
+        let trip = self.unloaded_round_trip();
         let RateEstimate { current, previous, .. } = self.rate;
         // During its slow start, TCP doubles its rate with each round trip. While the rate is
         // rising, the window must be three round trips of the measured rate, or it would hold TCP
@@ -240,19 +246,19 @@ impl SendWindow {
         let is_rising = current > previous.saturating_add(previous / 4);
         let time = if is_rising { trip * 3 } else { trip * 3 / 2 } + SLACK;
         self.measured =
-            scale(current.max(previous), time.as_nanos(), Duration::from_secs(1).as_nanos());
+            mul_div(current.max(previous), time.as_nanos(), Duration::from_secs(1).as_nanos());
     }
 }
 
 impl RateEstimate {
-    fn raise(&mut self, rate: u64) {
+    fn raise_to_at_least(&mut self, rate: u64) {
         self.current = self.current.max(rate);
         self.ever = self.ever.max(rate);
     }
 }
 
 /// Returns `value * numerator / denominator`. The denominator must not be 0.
-fn scale(value: u64, numerator: u128, denominator: u128) -> u64 {
+fn mul_div(value: u64, numerator: u128, denominator: u128) -> u64 {
     u64::try_from(u128::from(value).saturating_mul(numerator) / denominator).unwrap_or(u64::MAX)
 }
 

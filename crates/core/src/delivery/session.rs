@@ -34,7 +34,7 @@ use crate::model::{
 /// Limits: the retained frames never exceed the retention limit by more than one frame, nor the
 /// credit that the receiver granted.
 #[derive(Debug)]
-pub(crate) struct Outbox {
+pub(crate) struct SessionSender {
     epoch: Epoch,
     /// The number of the next new frame.
     next: u64,
@@ -52,9 +52,9 @@ pub(crate) struct Outbox {
 
 /// A violation of the protocol by the peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Breach(pub(crate) &'static str);
+pub(crate) struct ProtocolViolation(pub(crate) &'static str);
 
-impl Outbox {
+impl SessionSender {
     pub(crate) fn new(epoch: Epoch) -> Self {
         Self {
             epoch,
@@ -72,46 +72,50 @@ impl Outbox {
         self.epoch
     }
 
-    pub(crate) fn next_number(&self) -> u64 {
+    pub(crate) fn next_frame_number(&self) -> u64 {
         self.next
     }
 
-    pub(crate) fn retransmissions(&self) -> u64 {
+    pub(crate) fn retransmission_count(&self) -> u64 {
         self.retransmissions
     }
 
-    pub(crate) fn retained_weight(&self) -> u64 {
+    pub(crate) fn unacknowledged_bytes(&self) -> u64 {
         self.retained_weight
     }
 
     /// Returns the bytes that may be sent before the receiver grants more.
-    pub(crate) fn credit(&self) -> u64 {
+    pub(crate) fn remaining_credit(&self) -> u64 {
         self.granted.saturating_sub(self.sent)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub(crate) fn is_all_acknowledged(&self) -> bool {
         self.retained.is_empty()
     }
 
     /// Returns the retained frames whose numbers are below `next`.
-    pub(crate) fn retained_before(&self, next: u64) -> impl Iterator<Item = &Frame> {
+    pub(crate) fn unacknowledged_frames_before(&self, next: u64) -> impl Iterator<Item = &Frame> {
         self.retained.iter().take_while(move |sent| sent.number < next).map(|sent| &*sent.frame)
     }
 
     /// Returns the message that opens this direction when a link comes up.
-    pub(crate) fn open(&self) -> Open {
+    pub(crate) fn open_message(&self) -> Open {
         Open { epoch: self.epoch, base: self.base, fresh: self.next == 0 }
     }
 
     /// Returns true if a frame of this weight may be sent: it must fit into the credit, and into
     /// the retention limit unless no frame is retained.
-    pub(crate) fn has_room(&self, weight: u64, retention_max: u64) -> bool {
+    pub(crate) fn has_credit_and_room_for(&self, weight: u64, retention_max: u64) -> bool {
         let retained = self.retained.is_empty() || self.retained_weight + weight <= retention_max;
-        retained && self.credit() >= weight
+        retained && self.remaining_credit() >= weight
     }
 
     /// Numbers a frame that is sent now, and retains it.
-    pub(crate) fn send(&mut self, frame: Arc<Frame>, weight: u64) -> Sequenced<Arc<Frame>> {
+    pub(crate) fn number_and_retain(
+        &mut self,
+        frame: Arc<Frame>,
+        weight: u64,
+    ) -> Sequenced<Arc<Frame>> {
         let sequenced = Sequenced { epoch: self.epoch, number: self.next, weight, frame };
         self.next += 1;
         self.sent += weight;
@@ -121,7 +125,7 @@ impl Outbox {
     }
 
     /// Handles an acknowledgement.
-    pub(crate) fn on_ack(&mut self, ack: Ack) -> Result<(), Breach> {
+    pub(crate) fn on_ack(&mut self, ack: Ack) -> Result<(), ProtocolViolation> {
         if ack.epoch != self.epoch {
             return Ok(()); // for an earlier epoch
         }
@@ -133,12 +137,12 @@ impl Outbox {
     /// Handles the receiver's answer to [`Outbox::open`]. Returns the frames to send again, in
     /// order, or `None` if the receiver does not know the epoch. The caller must then call
     /// [`Outbox::abandon`].
-    pub(crate) fn on_accept(
+    pub(crate) fn on_session_accepted(
         &mut self,
         accept: Accept,
-    ) -> Result<Option<Vec<Sequenced<Arc<Frame>>>>, Breach> {
+    ) -> Result<Option<Vec<Sequenced<Arc<Frame>>>>, ProtocolViolation> {
         if accept.epoch != self.epoch {
-            return Err(Breach("accepted an epoch that was not offered"));
+            return Err(ProtocolViolation("accepted an epoch that was not offered"));
         }
         let Some(next) = accept.next else { return Ok(None) };
         self.discard_acknowledged(next)?;
@@ -149,16 +153,16 @@ impl Outbox {
 
     /// Begins a new epoch. Returns the frames of the old one that were not acknowledged: they are
     /// in doubt.
-    pub(crate) fn abandon(&mut self, epoch: Epoch) -> Vec<Arc<Frame>> {
+    pub(crate) fn abandon_epoch(&mut self, epoch: Epoch) -> Vec<Arc<Frame>> {
         let retransmissions = self.retransmissions;
         let old = std::mem::replace(self, Self { retransmissions, ..Self::new(epoch) });
         old.retained.into_iter().map(|sent| sent.frame).collect()
     }
 
     /// Discards the retained frames whose numbers are below `next`, because the receiver has them.
-    fn discard_acknowledged(&mut self, next: u64) -> Result<(), Breach> {
+    fn discard_acknowledged(&mut self, next: u64) -> Result<(), ProtocolViolation> {
         if next > self.next {
-            return Err(Breach("acknowledged frames that were never sent"));
+            return Err(ProtocolViolation("acknowledged frames that were never sent"));
         }
         while self.base < next {
             let Some(done) = self.retained.pop_front() else { break };
@@ -171,7 +175,7 @@ impl Outbox {
 
 /// The receiving direction of a session.
 #[derive(Debug)]
-pub(crate) struct Inbox {
+pub(crate) struct SessionReceiver {
     epoch: Epoch,
     /// The only number that is accepted next.
     next: u64,
@@ -188,16 +192,16 @@ pub(crate) struct Inbox {
 
 /// The result of checking a frame that arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FrameCheck {
+pub(crate) enum IncomingFrameCheck {
     /// The frame is the next one.
     Accepted,
     /// The frame belongs to an earlier epoch or was received before. It is ignored.
     Stale,
     /// A frame is missing, or the peer has exceeded its credit.
-    Breach(Breach),
+    Breach(ProtocolViolation),
 }
 
-impl Inbox {
+impl SessionReceiver {
     /// Creates a receiving direction that grants `window` bytes at a time.
     pub(crate) fn new(epoch: Epoch, window: u64) -> Self {
         let last_ack = Ack { epoch, next: 0, granted: window };
@@ -208,38 +212,40 @@ impl Inbox {
         self.epoch
     }
 
-    pub(crate) fn next_number(&self) -> u64 {
+    pub(crate) fn next_expected_number(&self) -> u64 {
         self.next
     }
 
     /// Returns the answer to a sender that opens or resumes this epoch.
-    pub(crate) fn accept(&mut self) -> Accept {
-        let ack = self.ack();
+    pub(crate) fn accept_message(&mut self) -> Accept {
+        let ack = self.take_ack();
         Accept { epoch: ack.epoch, next: Some(ack.next), granted: ack.granted }
     }
 
     /// Checks the number and the weight of a frame that has arrived. If it is accepted, its
     /// acknowledgement must be sent by `due`.
-    pub(crate) fn on_frame(
+    pub(crate) fn check_incoming_frame(
         &mut self,
         epoch: Epoch,
         number: u64,
         weight: u64,
         due: Duration,
-    ) -> FrameCheck {
+    ) -> IncomingFrameCheck {
         if epoch != self.epoch || number < self.next {
-            return FrameCheck::Stale;
+            return IncomingFrameCheck::Stale;
         }
         if number > self.next {
-            return FrameCheck::Breach(Breach("a frame is missing"));
+            return IncomingFrameCheck::Breach(ProtocolViolation("a frame is missing"));
         }
         if self.received.saturating_add(weight) > self.last_ack.granted {
-            return FrameCheck::Breach(Breach("sent more than its credit allows"));
+            return IncomingFrameCheck::Breach(ProtocolViolation(
+                "sent more than its credit allows",
+            ));
         }
         self.next += 1;
         self.received += weight;
         self.ack_due.get_or_insert(due);
-        FrameCheck::Accepted
+        IncomingFrameCheck::Accepted
     }
 
     pub(crate) fn set_window(&mut self, window: u64) {
@@ -248,39 +254,40 @@ impl Inbox {
 
     /// Frees the credit of a frame that was queued, published or dropped. The peer must be notified
     /// by `due`.
-    pub(crate) fn release(&mut self, weight: u64, due: Duration) {
+    pub(crate) fn release_credit(&mut self, weight: u64, due: Duration) {
         self.released += weight;
         self.ack_due.get_or_insert(due);
     }
 
     /// Returns the latest time at which [`Inbox::ack`] should be sent. Unlike [`Inbox::next_ack`],
     /// it ignores whether the sender is short of credit.
-    pub(crate) fn ack_due(&self) -> Option<Duration> {
+    pub(crate) fn ack_deadline(&self) -> Option<Duration> {
         self.ack_due
     }
 
     /// Returns the time when [`Inbox::ack`] should be sent: at once if waiting would slow down the
     /// sender.
-    pub(crate) fn next_ack(&self, now: Duration) -> Option<Duration> {
-        self.ack_due.map(|due| if self.is_urgent() { due.min(now) } else { due })
+    pub(crate) fn next_ack_at(&self, now: Duration) -> Option<Duration> {
+        self.ack_due.map(|due| if self.is_ack_urgent() { due.min(now) } else { due })
     }
 
     /// Returns true if at least a quarter of the window has been freed since the last
     /// acknowledgement.
-    fn is_urgent(&self) -> bool {
-        self.granted() - self.last_ack.granted >= self.window / 4
+    fn is_ack_urgent(&self) -> bool {
+        self.total_credit_granted() - self.last_ack.granted >= self.window / 4
     }
 
     /// Returns the total weight that the peer may send in this epoch. It never decreases, even if
     /// the window shrinks, because the peer may already have used its credit.
-    fn granted(&self) -> u64 {
+    fn total_credit_granted(&self) -> u64 {
         (self.released + self.window).max(self.last_ack.granted)
     }
 
     /// Returns the acknowledgement to send now.
-    pub(crate) fn ack(&mut self) -> Ack {
+    pub(crate) fn take_ack(&mut self) -> Ack {
         self.ack_due = None;
-        self.last_ack = Ack { epoch: self.epoch, next: self.next, granted: self.granted() };
+        self.last_ack =
+            Ack { epoch: self.epoch, next: self.next, granted: self.total_credit_granted() };
         self.last_ack
     }
 }

@@ -240,8 +240,11 @@ impl Bench {
     /// Acknowledges all frames that were sent over [`LINK`], and grants ample credit.
     fn acknowledge(&mut self) -> Vec<Action> {
         let outbox = self.gateway.peers.at(LINK).unwrap().outbox();
-        let ack =
-            crate::Ack { epoch: outbox.epoch(), next: outbox.next_number(), granted: 1 << 40 };
+        let ack = crate::Ack {
+            epoch: outbox.epoch(),
+            next: outbox.next_frame_number(),
+            granted: 1 << 40,
+        };
         self.handle(Event::Link(LinkFact::FromPeer { link: LINK, message: Control::Ack(ack) }))
     }
 

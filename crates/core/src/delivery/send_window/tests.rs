@@ -67,11 +67,11 @@ impl Line {
         }
         self.window.on_acknowledged(self.next - self.acks.len() as u64, self.now);
         let first = self.next;
-        while self.next - first < frames && self.window.admits(Service::Fair, self.now) {
+        while self.next - first < frames && self.window.may_send(Service::Fair, self.now) {
             let wire = FRAME / self.compression;
             self.window.on_sent(self.next, FRAME, self.now);
             self.next += 1;
-            self.window.on_compressed(self.next, FRAME, wire);
+            self.window.on_frames_compressed(self.next, FRAME, wire);
             let sending = Duration::from_micros(wire * 1_000_000 / self.bytes_per_second);
             self.free_at = self.free_at.max(self.now) + sending;
             self.acks.push_back(self.free_at + self.trip + millis(5));
@@ -176,9 +176,9 @@ fn express_frames_pass_a_full_window_within_a_limit() {
     let mut window = SendWindow::default();
     let now = Duration::ZERO;
     window.on_sent(0, 8 << 20, now);
-    assert!(!window.admits(Service::Fair, now));
+    assert!(!window.may_send(Service::Fair, now));
     let mut next = 1;
-    while window.admits(Service::Express, now) {
+    while window.may_send(Service::Express, now) {
         window.on_sent(next, 4096, now);
         next += 1;
     }

@@ -66,14 +66,14 @@ impl Drain {
     fn has_all_frames(&self, peers: &Peers) -> bool {
         let all_in = self.last.iter().all(|(gateway, last)| {
             let Some(peer) = peers.get(gateway) else { return true };
-            let inbox = peer.inbox().map(|inbox| (inbox.epoch(), inbox.next_number()));
+            let inbox = peer.inbox().map(|inbox| (inbox.epoch(), inbox.next_expected_number()));
             match (last, inbox) {
                 (Some((epoch, next)), Some((open, got))) => *epoch != open || got >= *next,
                 (Some((_, next)), None) => *next == 0,
                 (None, _) => peer.link().is_none(),
             }
         });
-        all_in && peers.values().all(|peer| peer.outbox().is_empty())
+        all_in && peers.values().all(|peer| peer.outbox().is_all_acknowledged())
     }
 }
 
@@ -107,7 +107,7 @@ impl Gateway {
         DrainEnd {
             timed_out: drain.deadline <= self.now.mono,
             held_messages: !self.is_empty()
-                || self.peers.values().any(|peer| !peer.outbox().is_empty()),
+                || self.peers.values().any(|peer| !peer.outbox().is_all_acknowledged()),
             unconfirmed: self.ledger.account().pending() + doubted,
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::{
     Accept, Action, Alarm, Connection, Control, DialFailure, DialTarget, Gateway, GatewayId, Hello,
     LinkFact, LinkId, LinkOrder, Outcome,
-    delivery::session::Breach,
+    delivery::session::ProtocolViolation,
     gateway::{
         fabric::{
             line::Segments,
@@ -215,7 +215,7 @@ impl Gateway {
             Ok(None) => {
                 self.end_epoch(&gateway);
                 let Some((_, peer)) = self.peers.of(link) else { return };
-                let open = peer.outbox().open();
+                let open = peer.outbox().open_message();
                 return self.actions.push(send(link, Control::Open(open)));
             }
             Err(breach) => return self.on_breach(link, gateway, breach),
@@ -297,7 +297,12 @@ impl Gateway {
     }
 
     /// Closes the link of a peer that has broken the protocol, and raises an alarm.
-    pub(crate) fn on_breach(&mut self, link: LinkId, gateway: GatewayId, breach: Breach) {
+    pub(crate) fn on_breach(
+        &mut self,
+        link: LinkId,
+        gateway: GatewayId,
+        breach: ProtocolViolation,
+    ) {
         if let Some(peer) = self.peers.get_mut(&gateway) {
             peer.on_breach();
         }

@@ -17,7 +17,7 @@ use crate::{
     delivery::{
         peer_clock::PeerClock,
         send_window::SendWindow,
-        session::{Inbox, Outbox},
+        session::{SessionReceiver, SessionSender},
     },
 };
 
@@ -43,12 +43,12 @@ pub(crate) struct Peer {
     previous_until: Duration,
     /// The link that was closed last. Messages that the peer sent before it noticed still arrive.
     closed: Option<LinkId>,
-    outbox: Outbox,
+    outbox: SessionSender,
     /// The limit on the frames that are on the link. It outlives a link, as the line does.
     window: SendWindow,
     clock: PeerClock,
     /// `None` until the peer has opened its sending direction.
-    inbox: Option<Inbox>,
+    inbox: Option<SessionReceiver>,
     /// When the link was lost; `None` while there is one.
     down_since: Option<Duration>,
     /// When the link that was lost last had stopped working. It may have been suspect for a while.
@@ -128,7 +128,7 @@ impl Peer {
             previous: None,
             previous_until: Duration::ZERO,
             closed: None,
-            outbox: Outbox::new(epoch),
+            outbox: SessionSender::new(epoch),
             window: SendWindow::default(),
             clock: PeerClock::default(),
             inbox: None,
@@ -238,7 +238,7 @@ impl Peer {
         self.hello = hello;
         self.down_since = None;
         self.clock = PeerClock::default();
-        actions.push(send(link.id, Control::Open(self.outbox.open())));
+        actions.push(send(link.id, Control::Open(self.outbox.open_message())));
         self.link = Some(if is_handover { Link { phase: Phase::Handover, ..link } } else { link });
         actions
     }
@@ -329,7 +329,8 @@ impl Peer {
     /// Returns when this peer next needs attention, if nothing happens before.
     pub(crate) fn next_deadline(&self, periods: &Periods) -> Option<Duration> {
         let link = self.link.as_ref().map(|link| link.health.next_deadline(&self.line, periods));
-        let ack = self.link.as_ref().and(self.inbox.as_ref()).and_then(Inbox::ack_due);
+        let ack =
+            self.link.as_ref().and(self.inbox.as_ref()).and_then(SessionReceiver::ack_deadline);
 
         [link, ack, self.forget_at(periods)].into_iter().flatten().min()
     }
@@ -374,10 +375,10 @@ impl Peer {
             rtt: self.line.rtt(),
             line: self.line.view(now),
             cost: self.line.cost(),
-            credit: self.outbox.credit(),
+            credit: self.outbox.remaining_credit(),
             queued: 0,
-            unacknowledged: self.outbox.retained_weight(),
-            retransmissions: self.outbox.retransmissions(),
+            unacknowledged: self.outbox.unacknowledged_bytes(),
+            retransmissions: self.outbox.retransmission_count(),
             frames_in: self.frames_in,
             frames_out: self.frames_out,
             reason,

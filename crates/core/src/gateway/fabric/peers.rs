@@ -175,7 +175,7 @@ impl Peers {
     /// Sets the timer of a peer, so that its frames are acknowledged in time.
     pub(crate) fn arm_ack(&mut self, gateway: &GatewayId, now: Duration) {
         let Some(peer) = self.known.get_mut(gateway) else { return };
-        if let Some(at) = peer.inbox().and_then(|inbox| inbox.next_ack(now)) {
+        if let Some(at) = peer.inbox().and_then(|inbox| inbox.next_ack_at(now)) {
             arm(&mut self.timers, gateway, &mut peer.due, at);
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::{
     Connection, DropReason, Epoch, Frame, Gateway, GatewayId, Incarnation, LinkId, Malformed,
     RegionId, Sequenced,
-    delivery::{queued::Queued, session::FrameCheck},
+    delivery::{queued::Queued, session::IncomingFrameCheck},
     fabric::routes::{FrameStep, StepContext, next_step},
     gateway::{
         message::Traffic,
@@ -38,9 +38,9 @@ impl Gateway {
         let Some((gateway, peer)) = self.peers.of(link) else { return };
         let half_trip = peer.line().rtt().unwrap_or_default() / 2;
         match peer.on_frame(&arrived, due) {
-            FrameCheck::Accepted => {}
-            FrameCheck::Stale => return,
-            FrameCheck::Breach(breach) => return self.on_breach(link, gateway, breach),
+            IncomingFrameCheck::Accepted => {}
+            IncomingFrameCheck::Stale => return,
+            IncomingFrameCheck::Breach(breach) => return self.on_breach(link, gateway, breach),
         }
         let Sequenced { epoch, weight, frame, .. } = arrived;
         let incarnation = peer.hello().incarnation;

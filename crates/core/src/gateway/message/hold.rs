@@ -26,8 +26,8 @@ pub(crate) struct FormerTrips(BTreeMap<RegionId, Duration>);
 impl FormerTrips {
     /// Keeps the round trip of a peer whose session ends.
     pub(crate) fn remember(&mut self, peer: &Peer, database: &Database) {
-        if !peer.window().round_trip().is_zero() {
-            self.0.insert(peer.region().clone(), peer.window().round_trip());
+        if !peer.window().unloaded_round_trip().is_zero() {
+            self.0.insert(peer.region().clone(), peer.window().unloaded_round_trip());
         }
         self.0.retain(|region, _| database.knows(region));
     }
@@ -53,7 +53,7 @@ impl Traffic {
             return periods.hold;
         }
         let current =
-            || view.peers.values().map(|peer| (peer.region(), peer.window().round_trip()));
+            || view.peers.values().map(|peer| (peer.region(), peer.window().unloaded_round_trip()));
         let former = &self.former_trips.0;
         let direct = current().filter(|(its, _)| *its == region).map(|(_, trip)| trip).max();
         // A region without a link of its own may lie behind any other.

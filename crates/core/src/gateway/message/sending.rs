@@ -29,8 +29,11 @@ impl Gateway {
 
     fn send_queued_to(&mut self, gateway: &GatewayId, link: LinkId) {
         let now = self.now.mono;
-        let trip =
-            self.peers.get(gateway).map(|peer| peer.window().round_trip()).unwrap_or_default();
+        let trip = self
+            .peers
+            .get(gateway)
+            .map(|peer| peer.window().unloaded_round_trip())
+            .unwrap_or_default();
         while let Some(queued) = self.traffic.next_to_send(gateway, view!(self)) {
             // On an overloaded line, the next frame is always about to expire. Without a margin,
             // the line would carry only frames that the peer has to drop.
@@ -63,10 +66,12 @@ impl Gateway {
         if !peer.on_received(epoch, next, self.now.mono) {
             return;
         }
-        let timeout =
-            self.config.periods.receipt_timeout + peer.window().round_trip() * RECEIPT_TRIPS;
-        for frame in
-            peer.outbox().retained_before(next).filter(|frame| frame.end.creator == self.me)
+        let timeout = self.config.periods.receipt_timeout
+            + peer.window().unloaded_round_trip() * RECEIPT_TRIPS;
+        for frame in peer
+            .outbox()
+            .unacknowledged_frames_before(next)
+            .filter(|frame| frame.end.creator == self.me)
         {
             self.ledger.await_receipt(frame.end.unit, self.now.mono + timeout);
         }
@@ -79,12 +84,12 @@ impl Traffic {
         let peer = view.peers.get(gateway)?;
         let retention = view.config.limits.retention_bytes_max;
         // Backlogs never stop entirely, because the gateway may stay behind for long.
-        let holds_backlogs =
-            self.queues.of(Priority::Message).prefers_storing() && !peer.window().is_nearly_empty();
+        let holds_backlogs = self.queues.of(Priority::Message).prefers_storing()
+            && !peer.window().is_below_smallest_window();
         self.queues.pop(gateway, |weight, service| {
             (service == Service::Express || !holds_backlogs)
-                && peer.window().admits(service, view.now.mono)
-                && peer.outbox().has_room(weight, retention)
+                && peer.window().may_send(service, view.now.mono)
+                && peer.outbox().has_credit_and_room_for(weight, retention)
         })
     }
 }

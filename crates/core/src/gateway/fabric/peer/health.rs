@@ -193,7 +193,7 @@ impl Peers {
         let frames = peer.frames_in + peer.frames_out;
         let is_idle = std::mem::replace(&mut health.frames, frames) == frames;
         health.is_shared = is_idle
-            && peer.outbox.is_empty()
+            && peer.outbox.is_all_acknowledged()
             && peer.line.is_clean(now)
             && health.is_pinged(period, now);
         let measured = if health.is_shared {

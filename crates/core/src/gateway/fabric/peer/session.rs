@@ -2,11 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use super::{Inbox, Outbox, Peer, Phase, SendWindow};
+use super::{Peer, Phase, SendWindow, SessionReceiver, SessionSender};
 use crate::{
     Accept, Ack, Action, Compressed, Config, Control, Epoch, Frame, LinkId, LinkOrder, Malformed,
     Open, Sequenced,
-    delivery::session::{Breach, FrameCheck},
+    delivery::session::{IncomingFrameCheck, ProtocolViolation},
     gateway::{
         fabric::{links::send, peers::Peers},
         message::frames::Credit,
@@ -14,11 +14,11 @@ use crate::{
 };
 
 impl Peer {
-    pub(crate) fn inbox(&self) -> Option<&Inbox> {
+    pub(crate) fn inbox(&self) -> Option<&SessionReceiver> {
         self.inbox.as_ref()
     }
 
-    pub(crate) fn outbox(&self) -> &Outbox {
+    pub(crate) fn outbox(&self) -> &SessionSender {
         &self.outbox
     }
 
@@ -34,11 +34,13 @@ impl Peer {
     /// Answers a peer that opens or resumes its sending direction.
     pub(crate) fn on_open(&mut self, open: Open, window: u64) -> Accept {
         if open.fresh && self.inbox().is_none_or(|inbox| inbox.epoch() != open.epoch) {
-            self.inbox = Some(Inbox::new(open.epoch, window));
+            self.inbox = Some(SessionReceiver::new(open.epoch, window));
         }
         match &mut self.inbox {
-            Some(inbox) if inbox.epoch() == open.epoch && open.base <= inbox.next_number() => {
-                inbox.accept()
+            Some(inbox)
+                if inbox.epoch() == open.epoch && open.base <= inbox.next_expected_number() =>
+            {
+                inbox.accept_message()
             }
             Some(_) | None => Accept { epoch: open.epoch, next: None, granted: 0 },
         }
@@ -51,8 +53,8 @@ impl Peer {
         accept: Accept,
         config: &Config,
         now: Duration,
-    ) -> Result<Option<Vec<Action>>, Breach> {
-        let again = self.outbox.on_accept(accept)?;
+    ) -> Result<Option<Vec<Action>>, ProtocolViolation> {
+        let again = self.outbox.on_session_accepted(accept)?;
         let Some((again, link)) = again.zip(self.link.as_mut()) else { return Ok(None) };
         link.phase = Phase::Open;
         let link = link.id;
@@ -72,27 +74,27 @@ impl Peer {
         weight: u64,
         now: Duration,
     ) -> Sequenced<Arc<Frame>> {
-        self.window.on_sent(self.outbox.next_number(), weight, now);
+        self.window.on_sent(self.outbox.next_frame_number(), weight, now);
         self.frames_out += 1;
-        self.outbox.send(frame, weight)
+        self.outbox.number_and_retain(frame, weight)
     }
 
     /// Ends the sending epoch, and returns the frames that were not acknowledged.
     pub(crate) fn abandon(&mut self, epoch: Epoch) -> Vec<Arc<Frame>> {
-        self.window.clear();
-        self.outbox.abandon(epoch)
+        self.window.forget_frames_in_flight();
+        self.outbox.abandon_epoch(epoch)
     }
 
     /// Frees the window of the frames before number `next`. Returns false if they were never sent.
     pub(crate) fn on_received(&mut self, epoch: Epoch, next: u64, now: Duration) -> bool {
-        let was_sent = epoch == self.outbox.epoch() && next <= self.outbox.next_number();
+        let was_sent = epoch == self.outbox.epoch() && next <= self.outbox.next_frame_number();
         if was_sent {
             self.window.on_acknowledged(next, now);
         }
         was_sent
     }
 
-    pub(crate) fn on_ack(&mut self, ack: Ack) -> Result<(), Breach> {
+    pub(crate) fn on_ack(&mut self, ack: Ack) -> Result<(), ProtocolViolation> {
         self.outbox.on_ack(ack)
     }
 
@@ -101,23 +103,24 @@ impl Peer {
         &mut self,
         arrived: &Sequenced<Result<Box<Frame>, Malformed>>,
         due: Duration,
-    ) -> FrameCheck {
+    ) -> IncomingFrameCheck {
         let size = |frame: &Frame| frame.weight().max(frame.end.body.payload().len() as u64);
         if arrived.weight < arrived.frame.as_deref().map_or(0, size) {
-            return FrameCheck::Breach(Breach(
+            return IncomingFrameCheck::Breach(ProtocolViolation(
                 "sent a frame that is larger than its declared weight",
             ));
         }
-        let Some(inbox) = &mut self.inbox else { return FrameCheck::Stale };
-        let arrival = inbox.on_frame(arrived.epoch, arrived.number, arrived.weight, due);
-        self.frames_in += u64::from(matches!(arrival, FrameCheck::Accepted));
+        let Some(inbox) = &mut self.inbox else { return IncomingFrameCheck::Stale };
+        let arrival =
+            inbox.check_incoming_frame(arrived.epoch, arrived.number, arrived.weight, due);
+        self.frames_in += u64::from(matches!(arrival, IncomingFrameCheck::Accepted));
         arrival
     }
 
     /// Sends the acknowledgement that is due.
     pub(crate) fn take_ack(&mut self, now: Duration) -> Option<Action> {
         let (link, inbox) = self.link_id().zip(self.inbox.as_mut())?;
-        (inbox.next_ack(now)? <= now).then(|| send(link, Control::Ack(inbox.ack())))
+        (inbox.next_ack_at(now)? <= now).then(|| send(link, Control::Ack(inbox.take_ack())))
     }
 
     /// Forgets the peer's frame numbers, which cannot be trusted. It then has to begin a new epoch.
@@ -128,7 +131,7 @@ impl Peer {
     /// Stops sending frames to the peer. Returns the message that names the last one.
     pub(crate) fn on_drain(&mut self) -> Control {
         self.draining = true;
-        Control::LastFrame { epoch: self.outbox.epoch(), next: self.outbox.next_number() }
+        Control::LastFrame { epoch: self.outbox.epoch(), next: self.outbox.next_frame_number() }
     }
 
     /// Lets frames go to the peer again. Returns true if it was draining.
@@ -146,7 +149,7 @@ impl Peers {
         let inbox = peer.and_then(|peer| peer.inbox.as_mut());
         if let Some(inbox) = inbox.filter(|inbox| inbox.epoch() == credit.epoch) {
             inbox.set_window(config.limits.window().saturating_add(spare));
-            inbox.release(credit.weight, now + config.periods.ack_delay);
+            inbox.release_credit(credit.weight, now + config.periods.ack_delay);
             self.arm_ack(&credit.peer, now);
         }
     }
@@ -154,7 +157,7 @@ impl Peers {
     pub(crate) fn on_compressed(&mut self, link: LinkId, frames: Compressed) {
         let peer = self.at_mut(link).filter(|peer| peer.outbox.epoch() == frames.epoch);
         if let Some(peer) = peer {
-            peer.window.on_compressed(frames.next, frames.plain_bytes, frames.wire_bytes);
+            peer.window.on_frames_compressed(frames.next, frames.plain_bytes, frames.wire_bytes);
         }
     }
 }

@@ -42,7 +42,7 @@ fn handover_keeps_the_old_link_until_the_new_one_is_open() {
 
     let actions = link_up(&mut peer, SECOND, 1, START);
 
-    assert_eq!(actions, [send(SECOND, Control::Open(peer.outbox().open()))]);
+    assert_eq!(actions, [send(SECOND, Control::Open(peer.outbox().open_message()))]);
     assert!(peer.takes_frames() && peer.open_link().is_none());
     assert_eq!(accept(&mut peer, START), [close(FIRST, REPLACED)]);
     assert_eq!(peer.open_link(), Some(SECOND));

@@ -48,7 +48,7 @@ impl<'a> FabricView<'a> {
             let route = table?.gateway(gateway).filter(|route| !route.is_suspect())?;
             let direct = self.peers.get(gateway).filter(|peer| peer.works());
             let by_cost = Duration::from_millis(route.cost.into());
-            Some(direct.map_or(by_cost, |peer| peer.window().round_trip()))
+            Some(direct.map_or(by_cost, |peer| peer.window().unloaded_round_trip()))
         });
         trips.max().unwrap_or_default()
     }
