@@ -258,7 +258,7 @@ impl Gateway {
             }
             Event::ServersSplit(servers) => {
                 self.siblings.on_servers_split(&servers);
-                self.adverts.wake();
+                self.adverts.schedule_advertising();
             }
             Event::LinkUp { link, peer, dialed } => self.on_link_up(link, peer, dialed),
             Event::LinkDown { link, reason } => {
@@ -308,13 +308,13 @@ impl Gateway {
             Event::Distrusted { gateways } => self.on_distrusted(&gateways),
             Event::AboutBucket { to, message } => self.send_about_bucket(to, message),
             Event::CredentialsChanged { is_renewed } => {
-                self.adverts.review_refusals();
+                self.adverts.give_refused_adverts_another_chance();
                 self.rules.compare_orders_again(view!(self), &mut self.actions);
                 if is_renewed {
                     self.advertise_again();
                 }
             }
-            Event::Unverified { gateways } => self.adverts.on_unverified(gateways),
+            Event::Unverified { gateways } => self.adverts.on_signatures_unverifiable(gateways),
             Event::Disputed { gateways } => self.rules.on_disputed(gateways, view!(self)),
             Event::DisputesReplaced { entries } => {
                 self.rules.replace_disputes(entries);

@@ -58,7 +58,7 @@ impl Gateway {
                 self.members.forget_of_region(gateway, &region);
             }
             self.gossip.forget(gateway, self.now.mono);
-            self.adverts.distrust(gateway);
+            self.adverts.forget_gateway_and_old_region_keys(gateway);
             self.fabric.stale.all = true;
         }
         self.members.wake_dialing();

@@ -36,7 +36,7 @@ const STEPS: &[Step] = &[
     step(Gateway::expire_unverified_frames, Due(|it| it.traffic.unverified.next_deadline())),
     step(|it| it.ledger.expire(it.now.mono), Due(|it| it.ledger.next_expiry())),
     step(
-        |it| it.fabric.stale.all |= it.adverts.expire(it.now.mono),
+        |it| it.fabric.stale.all |= it.adverts.expire_adverts_except_hints(it.now.mono),
         Due(|it| it.adverts.database().next_deadline()),
     ),
     step(
@@ -78,7 +78,7 @@ const STEPS: &[Step] = &[
     step(Gateway::update_start, Due(|it| it.rules.start().next_deadline())),
     step(Gateway::send_due_request_batches, Due(|it| it.traffic.request_batches.next_deadline())),
     step(Gateway::send_due_reply_batches, Due(|it| it.traffic.reply_batches.next_deadline())),
-    step(Gateway::update_presence, Due(|it| it.adverts.presence_deadline())),
+    step(Gateway::update_presence, Due(|it| it.adverts.next_presence_recompute_at())),
     step(Gateway::update_members, Due(|it| it.gossip.next_deadline())),
     step(Gateway::update_routes, Changed(|it| !it.fabric.stale.is_empty())),
     step(Gateway::update_routes, Due(|it| it.fabric.stale.next_deadline())),
@@ -91,7 +91,7 @@ const STEPS: &[Step] = &[
     step(Gateway::update_connections, When::Task(|it| it.siblings.connections_task())),
     step(Gateway::review_quiet_sites, Due(|it| it.fabric.quiet_sites.next_deadline())),
     step(Gateway::review_nodes, When::Task(|it| it.nodes.task())),
-    step(Gateway::advertise, When::Task(|it| it.adverts.task())),
+    step(Gateway::advertise, When::Task(|it| it.adverts.advertising_task())),
     step(Gateway::update_hints, Due(|it| it.hints.next_deadline(it.adverts.hints()))),
     step(Gateway::update_duplicates, Event),
     step(Gateway::update_lookups, Due(|it| it.hints.lookups_deadline())),

@@ -61,8 +61,9 @@ fn witnesses<'a>(
 ) -> Vec<Witness<'a>> {
     let FabricView { adverts, fabric, me, .. } = view;
     let all = adverts.hints().of_region(&region.region);
-    let live = all
-        .filter(|(gateway, _)| **gateway == me.gateway || adverts.is_live(gateway, &fabric.routes));
+    let live = all.filter(|(gateway, _)| {
+        **gateway == me.gateway || adverts.is_active_with_healthy_route(gateway, &fabric.routes)
+    });
     let witnesses = live.filter_map(|(gateway, hints)| {
         let topology = adverts.database().topology(gateway);
         Some(Witness {

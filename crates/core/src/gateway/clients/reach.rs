@@ -391,7 +391,8 @@ impl AnswerBuilder<'_> {
     fn clock(&self, view: &RegionView) -> Option<ClockRange> {
         let Gateway { adverts, fabric, .. } = self.gateway;
         let gateways = adverts.database().gateways_of(&view.region);
-        let live = gateways.filter(|gateway| adverts.is_live(gateway, &fabric.routes));
+        let live = gateways
+            .filter(|gateway| adverts.is_active_with_healthy_route(gateway, &fabric.routes));
         let others = fabric.clocks.range(live, self.now.mono);
         if !view.ours {
             return others;

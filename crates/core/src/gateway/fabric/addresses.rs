@@ -19,7 +19,7 @@ impl Adverts {
         let is_new = stamp.is_some_and(|stamp| stamp.incarnation >= peer.hello().incarnation);
         self.database().topology(gateway).is_some_and(|(_, topology)| topology.gossips())
             && (is_new || peer.is_synchronised())
-            && self.sharing().is_link_without_spoke(peer)
+            && self.sharing_rules().is_link_without_spoke(peer)
     }
 }
 
@@ -43,22 +43,23 @@ impl Gateway {
         self.review_partners();
         let database = self.adverts.database();
         let gossip = &self.gossip;
-        let by_gossip = self.adverts.find_next_hops(
+        let by_gossip = self.adverts.next_hops_to_reachable_gateways(
             &self.peers,
             |peer| gossip.is_partner(peer),
             |gateway| database.topology(gateway).is_some_and(|(_, topology)| topology.gossips()),
         );
-        let advertised = self.adverts.members(self.now.mono).into_iter().map(|member| {
-            // A spoke sees no links that lead to its siblings, until it has dialled them.
-            let path = if gossip.is_on() && !database.holds(&member.gateway) {
-                Path::Gone
-            } else if by_gossip.contains_key(&member.gateway) {
-                Path::Gossip
-            } else {
-                Path::Adverts
-            };
-            Advertised { member, path }
-        });
+        let advertised =
+            self.adverts.gateways_that_may_be_dialled(self.now.mono).into_iter().map(|member| {
+                // A spoke sees no links that lead to its siblings, until it has dialled them.
+                let path = if gossip.is_on() && !database.holds(&member.gateway) {
+                    Path::Gone
+                } else if by_gossip.contains_key(&member.gateway) {
+                    Path::Gossip
+                } else {
+                    Path::Adverts
+                };
+                Advertised { member, path }
+            });
         let advertised = advertised.collect();
         self.gossip.take_adverts(advertised, self.now.mono);
     }

@@ -8,7 +8,10 @@ use crate::{
     GatewayId, LinkId, Stamp,
     fabric::database::Taken,
     gateway::{
-        fabric::{adverts::is_outdated, clocks::Arrival, names::NameUse, stamps::is_too_far_ahead},
+        fabric::{
+            adverts::is_too_old_to_be_relayed, clocks::Arrival, names::NameUse,
+            stamps::is_too_far_ahead,
+        },
         parts::{ledger::drops::Undelivered, siblings::troubles::reports_broken_connection},
         view,
     },
@@ -20,17 +23,17 @@ const ADVERT_BYTES_MAX: usize = 2 << 20;
 impl Gateway {
     /// Advertises what has changed, and refreshes the unchanged adverts that need it.
     pub(crate) fn advertise(&mut self) {
-        if self.adverts.begin(self.now.mono) {
+        if self.adverts.begin_advertising_if_due(self.now.mono) {
             let mut contents = self.profile().topology_adverts();
             contents.push(AdvertContent::Offer(self.rules.offer(&self.config)));
             contents.extend(self.rules.orders_to_advertise(self.view()));
-            self.actions.extend(self.adverts.advertise(contents, self.now));
+            self.actions.extend(self.adverts.advertise_changed_or_due(contents, self.now));
         }
     }
 
     /// Makes this gateway sign and flood all its adverts again.
     pub(crate) fn advertise_again(&mut self) {
-        self.adverts.advertise_again();
+        self.adverts.schedule_readvertising_all();
         self.hints.advertise_again();
     }
 
@@ -65,7 +68,7 @@ impl Gateway {
             let AdvertDraft { gateway: name, region, .. } = &advert.draft;
             let is_our_name = *name == self.me.gateway;
             // An old advert may be a replay.
-            let is_outdated = *name != gateway && is_outdated(&advert.draft, self.now);
+            let is_outdated = *name != gateway && is_too_old_to_be_relayed(&advert.draft, self.now);
             if is_our_name && *region == self.me.region {
                 if !is_outdated {
                     self.rules.learn_orders(&advert.draft, view!(self), &mut self.actions);
@@ -92,7 +95,7 @@ impl Gateway {
     /// wrong. Only topologies count, because one kind of advert is enough to notice that. One that
     /// is not newer than the known topology does not count: it was only repeated.
     fn drop_misdated(&mut self, advert: &Advert, date: Duration) {
-        self.adverts.on_refused(&advert.draft);
+        self.adverts.on_advert_refused_for_date(&advert.draft);
         let AdvertDraft { gateway, region, stamp, content, .. } = &advert.draft;
         let known = self.adverts.database().stamp(gateway, AdvertKind::Topology);
         if content.kind() != AdvertKind::Topology || known >= Some(*stamp) {
@@ -111,7 +114,7 @@ impl Gateway {
     fn keep_and_flood(&mut self, advert: &Advert, from: Option<&GatewayId>) {
         let draft = &advert.draft;
         let has_broken = reports_broken_connection(draft, self.adverts.database());
-        let taken = self.adverts.take(advert, self.now);
+        let taken = self.adverts.store_if_newer(advert, self.now);
         if taken == Taken::Changed && has_broken {
             self.ledger.doubt_answers_of(&draft.region, view!(self));
         }
@@ -130,23 +133,30 @@ impl Gateway {
             }
             self.on_topology_changed(draft);
         }
-        self.actions.extend(self.adverts.pass_on(advert, taken, from, &self.peers, self.now.mono));
+        self.actions.extend(self.adverts.pass_on_to_peers(
+            advert,
+            taken,
+            from,
+            &self.peers,
+            self.now.mono,
+        ));
     }
 
     pub(crate) fn send_digest(&mut self, link: LinkId) {
-        self.actions.extend(self.peers.at(link).and_then(|it| self.adverts.digest(it, self.now)));
+        self.actions
+            .extend(self.peers.at(link).and_then(|it| self.adverts.send_digest(it, self.now)));
     }
 
     pub(crate) fn on_digest(&mut self, link: LinkId, digest: &[(AdvertKey, Stamp)]) {
         self.hasten_presence();
         let Some(peer) = self.peers.at(link) else { return };
-        if self.adverts.forget_postdated(&peer.hello().gateway, digest, self.now) {
+        if self.adverts.forget_adverts_dated_in_future(&peer.hello().gateway, digest, self.now) {
             self.fabric.stale.all = true;
-            self.actions.extend(self.adverts.digest(peer, self.now));
+            self.actions.extend(self.adverts.send_digest(peer, self.now));
         }
         self.actions.extend(self.adverts.on_digest(peer, digest, &self.peers, self.now));
         let gateway = peer.hello().gateway.clone();
-        if let Some(due) = self.adverts.answer_deadline(&gateway) {
+        if let Some(due) = self.adverts.digest_answer_deadline(&gateway) {
             self.peers.arm(&gateway, due);
         }
     }
@@ -154,11 +164,14 @@ impl Gateway {
     pub(crate) fn on_renew(&mut self, link: LinkId, keys: Vec<AdvertKey>) {
         self.hasten_presence();
         let Some(peer) = self.peers.at(link) else { return };
-        self.actions.extend(self.adverts.on_renew(peer, keys, &self.peers, self.now));
+        self.actions.extend(self.adverts.on_renewal_request(peer, keys, &self.peers, self.now));
     }
 
     pub(crate) fn on_checksum(&mut self, link: LinkId, theirs: u64) {
-        if self.peers.at(link).is_some_and(|peer| self.adverts.admits_checksum(peer, self.now.mono))
+        if self
+            .peers
+            .at(link)
+            .is_some_and(|peer| self.adverts.try_claim_checksum_comparison(peer, self.now.mono))
         {
             self.hasten_presence();
             let peer = self.peers.at(link);
@@ -167,7 +180,7 @@ impl Gateway {
     }
 
     pub(crate) fn update_presence(&mut self) {
-        if self.adverts.presence_deadline().is_some_and(|due| due <= self.now.mono) {
+        if self.adverts.next_presence_recompute_at().is_some_and(|due| due <= self.now.mono) {
             self.review_presence();
         }
     }
@@ -181,8 +194,8 @@ impl Gateway {
     }
 
     fn review_presence(&mut self) {
-        self.adverts.review_presence(&self.peers, self.now.mono);
+        self.adverts.recompute_present_gateways(&self.peers, self.now.mono);
         self.review_addresses();
-        self.actions.extend(self.adverts.send_all_owed(&self.peers, self.now));
+        self.actions.extend(self.adverts.send_owed_adverts_to_all(&self.peers, self.now));
     }
 }

@@ -40,7 +40,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use self::{
     exchange::{AdvertExchange, RenewalRequest},
-    presence::Presences,
+    presence::PresentGateways,
     sharing::Sharing,
 };
 use crate::{
@@ -95,7 +95,7 @@ pub(crate) struct Adverts {
     exchanges: BTreeMap<GatewayId, AdvertExchange>,
     /// The renewals that this gateway has requested. Limit: one for each advert that is kept.
     renewals: BTreeMap<AdvertKey, RenewalRequest>,
-    presences: Presences,
+    presences: PresentGateways,
 }
 
 impl Adverts {
@@ -117,7 +117,7 @@ impl Adverts {
             advertised: BTreeMap::new(),
             exchanges: BTreeMap::new(),
             renewals: BTreeMap::new(),
-            presences: Presences::default(),
+            presences: PresentGateways::default(),
         }
     }
 
@@ -136,7 +136,7 @@ impl Adverts {
         &self.hints
     }
 
-    pub(crate) const fn sharing(&self) -> &Sharing {
+    pub(crate) const fn sharing_rules(&self) -> &Sharing {
         &self.sharing
     }
 
@@ -155,55 +155,55 @@ impl Adverts {
     }
 
     /// Updates the sites of other hubs.
-    pub(crate) fn review_sites(&mut self) {
+    pub(crate) fn recompute_sites_of_other_hubs(&mut self) {
         self.sharing.sites.set_of_other_hubs(self.database.review_sites());
     }
 
-    pub(crate) const fn task(&self) -> &Task {
+    pub(crate) const fn advertising_task(&self) -> &Task {
         &self.task
     }
 
     /// Notes that the contents of our adverts may have changed.
-    pub(crate) fn wake(&mut self) {
+    pub(crate) fn schedule_advertising(&mut self) {
         self.task.wake();
     }
 
     /// Returns true if [`Self::advertise`] has to be called now.
-    pub(crate) fn begin(&mut self, now: Duration) -> bool {
+    pub(crate) fn begin_advertising_if_due(&mut self, now: Duration) -> bool {
         self.task.begin(now)
     }
 
     /// Sets the patterns for sites on which our seeds agree. Returns true if they have changed.
-    pub(crate) fn set_agreement(&mut self, agreement: SeedAgreement) -> bool {
+    pub(crate) fn set_site_patterns_agreed_by_seeds(&mut self, agreement: SeedAgreement) -> bool {
         self.sharing.sites.set_agreement(agreement)
     }
 
     /// Repairs stamps, refusals and the dates of absences after the wall clock has jumped.
-    pub(crate) fn follow_clock(&mut self, now: Now) {
+    pub(crate) fn on_clock_jump(&mut self, now: Now) {
         self.stamps.follow_clock(now.unix);
         self.database.roster.schedule_recompute(now.mono);
         // While our clock was wrong, peers may have refused our adverts, and we may have refused
         // theirs.
-        self.review_refusals();
+        self.give_refused_adverts_another_chance();
     }
 
     /// Raises our stamps above that of an advert in our name, for example one from before a
     /// restart. Returns `None` if they were higher already.
-    pub(crate) fn exceed(&mut self, theirs: &AdvertDraft) -> Option<Rival> {
+    pub(crate) fn raise_own_stamps_above(&mut self, theirs: &AdvertDraft) -> Option<Rival> {
         self.stamps.exceed_advert(theirs)
     }
 
     /// Removes the adverts and the hints of a gateway, if `is_of` accepts their region. Returns true if
     /// routes may change.
-    pub(crate) fn forget(
+    pub(crate) fn forget_gateway_if_in_region(
         &mut self,
         gateway: &GatewayId,
-        is_of: impl Fn(&RegionId) -> bool,
+        is_its_region: impl Fn(&RegionId) -> bool,
     ) -> bool {
-        if self.hints.region_of(gateway).is_some_and(&is_of) {
+        if self.hints.region_of(gateway).is_some_and(&is_its_region) {
             self.hints.forget(gateway);
         }
-        let is_forgotten = self.database.region_of(gateway).is_some_and(is_of);
+        let is_forgotten = self.database.region_of(gateway).is_some_and(is_its_region);
         if is_forgotten {
             self.database.forget(gateway);
         }
@@ -212,7 +212,7 @@ impl Adverts {
 
     /// Removes everything that a gateway has advertised, and the earlier signing keys of its
     /// region.
-    pub(crate) fn distrust(&mut self, gateway: &GatewayId) {
+    pub(crate) fn forget_gateway_and_old_region_keys(&mut self, gateway: &GatewayId) {
         if let Some(region) = self.database.region_of(gateway).cloned() {
             self.database.forget_old_keys(&region);
         }
@@ -226,7 +226,7 @@ impl Adverts {
     }
 
     /// Removes the adverts that have expired, except for hints. Returns true if routes may change.
-    pub(crate) fn expire(&mut self, now: Duration) -> bool {
+    pub(crate) fn expire_adverts_except_hints(&mut self, now: Duration) -> bool {
         self.database.expire(now)
     }
 
@@ -236,25 +236,33 @@ impl Adverts {
     }
 
     /// Returns the time since this gateway has last advertised something of this kind.
-    pub(crate) fn age(&self, kind: AdvertKind, now: Duration) -> Option<Duration> {
+    pub(crate) fn time_since_advertised(
+        &self,
+        kind: AdvertKind,
+        now: Duration,
+    ) -> Option<Duration> {
         self.advertised.get(&kind).map(|(_, at)| now.saturating_sub(*at))
     }
 
     /// Advertises the contents that have changed, and refreshes the unchanged ones that need it.
-    pub(crate) fn advertise(&mut self, contents: Vec<AdvertContent>, now: Now) -> Vec<Action> {
+    pub(crate) fn advertise_changed_or_due(
+        &mut self,
+        contents: Vec<AdvertContent>,
+        now: Now,
+    ) -> Vec<Action> {
         let mut actions = Vec::new();
         self.task.due = None;
         for content in contents {
             let mut due = match self.advertised.get(&content.kind()) {
                 None => now.mono,
                 Some((before, at)) if *before != content => *at + SPACING,
-                Some((_, at)) if has_lasting_orders(&content) => *at + ORDERS_REFRESH,
+                Some((_, at)) if has_orders_that_survive_restart(&content) => *at + ORDERS_REFRESH,
                 // Any other unchanged advert is not sent again. This only schedules the next check.
                 Some(_) => now.mono + self.refresh,
             };
             if due <= now.mono {
                 self.advertised.insert(content.kind(), (content.clone(), now.mono));
-                actions.push(self.originate(content, now));
+                actions.push(self.create_own_advert(content, now));
                 due = now.mono + self.refresh;
             }
             self.task.due = self.task.due.into_iter().chain([due]).min();
@@ -263,13 +271,13 @@ impl Adverts {
     }
 
     /// Makes the next call of [`Self::advertise`] sign and flood all contents again.
-    pub(crate) fn advertise_again(&mut self) {
+    pub(crate) fn schedule_readvertising_all(&mut self) {
         self.advertised.clear();
         self.task.wake();
     }
 
     /// Creates an advert of this gateway. The driver signs it, and returns it for [`Self::take`].
-    pub(crate) fn originate(&mut self, content: AdvertContent, now: Now) -> Action {
+    pub(crate) fn create_own_advert(&mut self, content: AdvertContent, now: Now) -> Action {
         let draft = AdvertDraft {
             gateway: self.me.clone(),
             region: self.region.clone(),
@@ -281,8 +289,8 @@ impl Adverts {
     }
 
     /// Stores an advert if it is newer than the known one. [`Self::pass_on`] must follow.
-    pub(crate) fn take(&mut self, advert: &Advert, now: Now) -> Taken {
-        self.forget_withdrawn(&advert.draft, now);
+    pub(crate) fn store_if_newer(&mut self, advert: &Advert, now: Now) -> Taken {
+        self.forget_known_if_stamped_by_wrong_clock(&advert.draft, now);
         if advert.draft.content.kind().is_hint() {
             self.hints.store_if_newer(advert.clone(), now.mono)
         } else {
@@ -291,7 +299,7 @@ impl Adverts {
     }
 
     /// Sends an advert that was taken to the peers that need it. `from` is the peer that sent it.
-    pub(crate) fn pass_on(
+    pub(crate) fn pass_on_to_peers(
         &mut self,
         advert: &Advert,
         taken: Taken,
@@ -301,12 +309,12 @@ impl Adverts {
     ) -> Vec<Action> {
         let mut actions = match taken {
             Taken::Full => return Vec::new(),
-            Taken::Known => return self.on_known_advert(advert, from, peers, now),
+            Taken::Known => return self.on_advert_not_newer(advert, from, peers, now),
             // Only the date is new, so only the peers that wait for a renewal need it.
             Taken::Renewed => Vec::new(),
             Taken::Refreshed | Taken::Changed => self.flood(advert, taken, from, peers),
         };
-        self.presences.on_replaced(&advert.draft);
+        self.presences.clear_doubt_about_replaced_advert(&advert.draft);
         actions.extend(self.pass_to_waiting_peers(advert, from, peers, now));
         actions
     }
@@ -318,7 +326,11 @@ impl Adverts {
 
     /// Returns true if the hints of a gateway are up to date: it is active, has a broker, and can be
     /// reached without a suspect link.
-    pub(crate) fn is_live(&self, gateway: &GatewayId, routes: &Routes) -> bool {
+    pub(crate) fn is_active_with_healthy_route(
+        &self,
+        gateway: &GatewayId,
+        routes: &Routes,
+    ) -> bool {
         self.route_to_active(gateway, routes).is_some_and(|route| !route.is_suspect())
     }
 
@@ -339,7 +351,9 @@ impl Adverts {
         routes: &'a Routes,
     ) -> impl Iterator<Item = (&'a GatewayId, &'a GatewayHints)> {
         let all = self.hints.of_region(&self.region);
-        all.filter(|(gateway, _)| **gateway != self.me && self.is_live(gateway, routes))
+        all.filter(|(gateway, _)| {
+            **gateway != self.me && self.is_active_with_healthy_route(gateway, routes)
+        })
     }
 
     /// Sends a newer advert to the peers. Leaves out those that wait for it, because
@@ -368,7 +382,10 @@ impl Adverts {
         });
         let exchanges = needing.filter_map(|(gateway, _)| self.exchanges.get(gateway));
         let message = || Control::Adverts { adverts: vec![advert.clone()], answered: false };
-        exchanges.filter(|it| !it.owes(&key)).map(|it| send(it.link, message())).collect()
+        exchanges
+            .filter(|exchange| !exchange.owes_advert(&key))
+            .map(|exchange| send(exchange.link, message()))
+            .collect()
     }
 
     pub(crate) fn get(&self, key: &AdvertKey) -> Option<&Advert> {
@@ -378,7 +395,7 @@ impl Adverts {
     /// Removes the known advert if only a wrong clock gave it a higher stamp than this one, which
     /// it would otherwise keep out. Such an advert is either our own, or was accepted while our
     /// clock was as wrong as its creator's.
-    fn forget_withdrawn(&mut self, draft: &AdvertDraft, now: Now) {
+    fn forget_known_if_stamped_by_wrong_clock(&mut self, draft: &AdvertDraft, now: Now) {
         let key = draft.key();
         let Some(known) = self.get(&key).map(|known| known.draft.stamp.incarnation) else {
             return;
@@ -398,14 +415,14 @@ impl Adverts {
 ///
 /// Filters have no age limit: they are not refreshed, and count only together with a summary
 /// of the same generation.
-pub(crate) fn is_outdated(draft: &AdvertDraft, now: Now) -> bool {
+pub(crate) fn is_too_old_to_be_relayed(draft: &AdvertDraft, now: Now) -> bool {
     !matches!(draft.content, AdvertContent::HintsPart(_))
         && draft.made.unwrap_or_default().saturating_add(AGE_MAX) < now.unix
 }
 
 /// Returns true for an advert with orders that stay in force after a restart. An order to observe
 /// does; an order to forward does not.
-fn has_lasting_orders(content: &AdvertContent) -> bool {
+fn has_orders_that_survive_restart(content: &AdvertContent) -> bool {
     let AdvertContent::Orders(all) = content else { return false };
     all.orders.iter().any(|order| order.is_stop)
 }

@@ -50,7 +50,8 @@ impl Gateway {
         self.forget_peer(gateway);
         self.members.forget_of_region(gateway, region);
         self.gossip.forget(gateway, now);
-        self.fabric.stale.all |= self.adverts.forget(gateway, |known| known == region);
+        self.fabric.stale.all |=
+            self.adverts.forget_gateway_if_in_region(gateway, |known| known == region);
         self.adverts.roster_mut().forget_gateway(region, gateway);
         self.note_adverts_of(gateway, region);
         self.fabric.stale.ours = true;

@@ -175,7 +175,7 @@ impl Expectations<'_> {
         let listed = listed.and_then(|region| region.gateways.get(gateway));
         let has_address = listed.is_some_and(|listed| listed.address.is_some())
             || self.members.dialer().answered_seeds().any(|seed| seed == gateway);
-        if self.view.adverts.sharing().is_our_spoke(peer) {
+        if self.view.adverts.sharing_rules().is_our_spoke(peer) {
             AllegedSpokeBehaviour::Agrees
         } else if has_address && takes_dials && peer.is_synchronised() {
             AllegedSpokeBehaviour::ConfiguredPeer

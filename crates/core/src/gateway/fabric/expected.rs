@@ -192,7 +192,7 @@ impl Gateway {
         }
         self.fabric.routes.table(&self.me.gateway, &self.me.region);
         let claims = self.follow_hubs();
-        self.adverts.review_sites();
+        self.adverts.recompute_sites_of_other_hubs();
         self.rules.set_sites(self.adverts.sites());
         self.follow_patterns();
         let named = self.config.named_regions.iter();
@@ -202,7 +202,7 @@ impl Gateway {
         let unreached = self.expectations().unreached_regions();
         self.adverts.roster_mut().recompute_absences(&unreached, &claims, &self.config, self.now);
         if self.view().absent_spokes() != before {
-            self.adverts.wake();
+            self.adverts.schedule_advertising();
         }
     }
 }

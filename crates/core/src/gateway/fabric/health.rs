@@ -18,7 +18,7 @@ impl Gateway {
         let Some(peer) = self.peers.at_mut(link) else { return };
         peer.on_heard(connection, self.now.mono);
         if self.fabric.quiet_sites.on_heard(peer.region()) {
-            self.adverts.wake();
+            self.adverts.schedule_advertising();
         }
         if peer.is_silent() {
             let gateway = peer.hello().gateway.clone();
@@ -34,7 +34,7 @@ impl Gateway {
         let their_mono = std::time::Duration::from_micros(nonce);
         self.fabric.clocks.on_ping(&peer.hello().gateway, their_mono, self.now.mono);
         if self.fabric.clocks.take_drift(&peer.hello().gateway, their_mono, self.now.mono) {
-            self.adverts.advertise_again();
+            self.adverts.schedule_readvertising_all();
         }
     }
 

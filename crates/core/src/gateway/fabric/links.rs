@@ -286,10 +286,10 @@ impl Gateway {
         }
         self.update_health(gateway);
         let Some(peer) = self.peers.get_mut(gateway) else { return };
-        self.actions.extend(self.adverts.poll(peer, self.now.mono));
+        self.actions.extend(self.adverts.send_due_checksum_and_end_answer(peer, self.now.mono));
         self.actions.extend(peer.end_handover(self.now.mono));
         self.actions.extend(peer.take_ack(self.now.mono));
-        let answer = self.adverts.answer_deadline(gateway);
+        let answer = self.adverts.digest_answer_deadline(gateway);
         if let Some(due) = peer.next_deadline(&self.config.periods).into_iter().chain(answer).min()
         {
             self.peers.arm(gateway, due);

@@ -102,7 +102,8 @@ impl Gateway {
             self.end_session(gateway, NAME_TAKEN);
             self.fabric.reserved_names.0.remove(gateway);
         }
-        self.fabric.stale.all |= self.adverts.forget(gateway, |known| known != region);
+        self.fabric.stale.all |=
+            self.adverts.forget_gateway_if_in_region(gateway, |known| known != region);
         if let Some(user) = linked.or(advertised).or(hinted) {
             self.members.forget_of_region(gateway, &user);
             self.report_name_use(gateway, &user, Some(region));

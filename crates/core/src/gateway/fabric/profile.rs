@@ -47,7 +47,7 @@ impl Profile<'_> {
             self.view
                 .peers
                 .get(gateway)
-                .is_some_and(|it| self.view.adverts.sharing().is_our_spoke(it))
+                .is_some_and(|it| self.view.adverts.sharing_rules().is_our_spoke(it))
         };
         links.retain(|gateway, _| is_spoke(gateway));
         topology.hub = (!links.is_empty() || !self.view.config.spokes.is_empty())

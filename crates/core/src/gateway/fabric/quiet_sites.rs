@@ -144,7 +144,7 @@ impl Gateway {
         if self.view().may_be_away(region) {
             let site = self.fabric.quiet_sites.expect(region, self.now.mono, REVIEW_INTERVAL);
             if std::mem::replace(&mut site.state, State::Refused) == State::Quiet {
-                self.adverts.wake();
+                self.adverts.schedule_advertising();
             }
         }
     }
@@ -169,7 +169,7 @@ impl Gateway {
             self.actions.extend(self.peers.get_mut(&gateway).and_then(|peer| peer.ping_now(now)));
         }
         if self.fabric.quiet_sites.quiet() != before {
-            self.adverts.wake();
+            self.adverts.schedule_advertising();
         }
     }
 }

@@ -25,7 +25,7 @@ impl Gateway {
         let spokes: BTreeSet<RegionId> = spokes.map(|(_, region, _)| region.clone()).collect();
         self.review_spread(spokes.len());
         self.fabric.routes.set_spokes(spokes);
-        self.actions.extend(self.peers.report_silent_spokes(self.adverts.sharing()));
+        self.actions.extend(self.peers.report_silent_spokes(self.adverts.sharing_rules()));
     }
 
     pub(crate) fn on_unheard(&mut self, link: LinkId, unheard: bool) {

@@ -186,7 +186,7 @@ impl Gateway {
         let was_spoke = self.knows_sites();
         let has_heard_all = self.has_heard_all_seeds();
         let agreement = self.fabric.role.seeds.agree(&self.config, has_heard_all);
-        let has_changed = self.adverts.set_agreement(agreement);
+        let has_changed = self.adverts.set_site_patterns_agreed_by_seeds(agreement);
         self.rules.set_sites(self.adverts.sites());
         if self.knows_sites() {
             self.end_sessions_with_other_spokes();
@@ -197,7 +197,7 @@ impl Gateway {
             self.announce_spokes();
             // Adverts that this gateway has ignored until now may have come from any peer.
             if was_spoke {
-                self.actions.extend(self.adverts.digests(&self.peers, self.now));
+                self.actions.extend(self.adverts.send_digest_to_all(&self.peers, self.now));
             }
         }
     }
@@ -240,7 +240,8 @@ impl Gateway {
             gateways.map(|(gateway, region)| (gateway.clone(), region.clone())).collect();
         for (gateway, region) in &gateways {
             self.members.forget_of_region(gateway, region);
-            self.fabric.stale.all |= self.adverts.forget(gateway, |known| known == region);
+            self.fabric.stale.all |=
+                self.adverts.forget_gateway_if_in_region(gateway, |known| known == region);
         }
         let regions: BTreeSet<RegionId> = gateways.into_iter().map(|(_, region)| region).collect();
         self.fabric.stale.all |= self.adverts.forget_adverts(|draft| {

@@ -85,21 +85,21 @@ impl Gateway {
     /// Repairs what depends on the wall clock, if that has jumped since the event at `before`.
     pub(crate) fn follow_clock(&mut self, before: Now) {
         if self.fabric.clocks.take_own_step(self.now) {
-            self.adverts.advertise_again();
+            self.adverts.schedule_readvertising_all();
         }
         if self.now.rounded_jump_since(before) <= CLOCK_STEP_MAX {
             return;
         }
-        self.adverts.follow_clock(self.now);
+        self.adverts.on_clock_jump(self.now);
         self.hints.follow_clock(self.now);
         self.advertise_again();
-        self.actions.extend(self.adverts.digests(&self.peers, self.now));
+        self.actions.extend(self.adverts.send_digest_to_all(&self.peers, self.now));
     }
 
     /// Gives our adverts a higher incarnation if others know a newer one in our name. This gateway
     /// may have sent it before a restart, perhaps with a wrong clock.
     pub(crate) fn raise_incarnation(&mut self, theirs: &AdvertDraft) {
-        let Some(rival) = self.adverts.exceed(theirs) else { return };
+        let Some(rival) = self.adverts.raise_own_stamps_above(theirs) else { return };
         if rival == Rival::Runs {
             let gateway = self.me.gateway.clone();
             self.actions.extend(

@@ -94,7 +94,7 @@ impl Gateway {
         }
         let stale = std::mem::take(stale);
         if stale.ours {
-            self.adverts.wake();
+            self.adverts.schedule_advertising();
         }
         self.broker.wake_joining();
         self.nodes.wake();

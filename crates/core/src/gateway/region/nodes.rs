@@ -19,7 +19,8 @@ impl Gateway {
             &self.nodes,
             &mut self.actions,
         );
-        self.actions.extend(content.map(|content| self.adverts.originate(content, self.now)));
+        self.actions
+            .extend(content.map(|content| self.adverts.create_own_advert(content, self.now)));
     }
 
     /// Asks other regions about the nodes that they may have too.
@@ -109,7 +110,7 @@ impl Gateway {
         }
         if self.siblings.set_node_loss(review.loss) {
             self.hints.hasten_reading(self.now);
-            self.adverts.wake();
+            self.adverts.schedule_advertising();
         }
     }
 }

@@ -54,7 +54,7 @@ impl Gateway {
             return;
         };
         if news.has_other_troubles {
-            self.adverts.wake();
+            self.adverts.schedule_advertising();
         }
         self.counting.set_siblings(news.members, self.now.mono);
         if news.may_be_split {
@@ -70,6 +70,6 @@ impl Gateway {
     pub(crate) fn on_connection_broken(&mut self) {
         self.counting.on_connection_broken(self.now.mono);
         self.siblings.count_broken_connection();
-        self.adverts.wake();
+        self.adverts.schedule_advertising();
     }
 }

@@ -112,7 +112,7 @@ impl Gateway {
         self.members.enter_listed(view!(self), &self.rules);
         self.members.reconfigure_dialing(view!(self), &self.rules);
         // Adverts of a new region may have arrived before its entry, and have been rejected.
-        self.actions.extend(self.adverts.digests(&self.peers, self.now));
+        self.actions.extend(self.adverts.send_digest_to_all(&self.peers, self.now));
     }
 
     fn review_whole_list(&mut self) {

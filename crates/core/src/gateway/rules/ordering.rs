@@ -64,7 +64,7 @@ impl Gateway {
     /// here are dropped, and frames that wait for a link that is out of use get another route.
     pub(crate) fn update_orders(&mut self) {
         let Some(before) = self.rules.review_orders(view!(self), &mut self.actions) else { return };
-        self.adverts.wake();
+        self.adverts.schedule_advertising();
         if before != *self.rules.orders().in_force() {
             self.carry_out(&before);
         }

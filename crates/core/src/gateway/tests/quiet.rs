@@ -33,7 +33,10 @@ fn is_quiet(net: &Net) -> bool {
 }
 
 fn members(net: &Net, region: &str) -> Vec<String> {
-    let members = net.gateways[region].adverts.members(net.gateways[region].now.mono).into_iter();
+    let members = net.gateways[region]
+        .adverts
+        .gateways_that_may_be_dialled(net.gateways[region].now.mono)
+        .into_iter();
     members.map(|member| member.region.to_string()).collect()
 }
 

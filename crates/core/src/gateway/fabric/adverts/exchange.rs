@@ -91,21 +91,26 @@ enum RenewalSource {
 }
 
 impl AdvertExchange {
-    pub(super) fn owes(&self, key: &AdvertKey) -> bool {
+    pub(super) fn owes_advert(&self, key: &AdvertKey) -> bool {
         self.owed.contains(key)
     }
 
     /// Completes the answer to the peer's digest, if no renewal is awaited or the deadline has
     /// passed. Returns true if this call has completed it.
-    fn end_answer(&mut self, now: Duration) -> bool {
+    fn finish_digest_answer_if_ready(&mut self, now: Duration) -> bool {
         self.answer_by.take_if(|by| self.awaited.is_empty() || *by <= now).is_some()
     }
 
     /// Notes that the peer no longer waits for an advert, and sends it the copy if it needs one.
-    fn settle(&mut self, key: &AdvertKey, copy: Option<Advert>, now: Duration) -> Option<Action> {
+    fn settle_owed_advert(
+        &mut self,
+        key: &AdvertKey,
+        copy: Option<Advert>,
+        now: Duration,
+    ) -> Option<Action> {
         self.owed.remove(key);
         self.awaited.remove(key);
-        let answered = self.end_answer(now);
+        let answered = self.finish_digest_answer_if_ready(now);
         let adverts: Vec<Advert> = copy.into_iter().collect();
         (answered || !adverts.is_empty())
             .then(|| send(self.link, Control::Adverts { adverts, answered }))
@@ -113,7 +118,7 @@ impl AdvertExchange {
 
     /// Records the difference between two checksums, which is 0 if they are equal. Returns true if
     /// a digest is due. While the same difference lasts, digests are sent with growing pauses.
-    fn needs_digest(&mut self, difference: u64) -> bool {
+    fn note_difference_and_check_digest_due(&mut self, difference: u64) -> bool {
         let is_same = std::mem::replace(&mut self.difference, difference) == difference;
         let before = if is_same { self.differences } else { 0 };
         let count = if difference == 0 { 0 } else { before.saturating_add(1) };
@@ -135,21 +140,22 @@ impl Adverts {
     }
 
     /// Returns when [`Self::poll`] has to end the answer to a peer's digest.
-    pub(crate) fn answer_deadline(&self, peer: &GatewayId) -> Option<Duration> {
+    pub(crate) fn digest_answer_deadline(&self, peer: &GatewayId) -> Option<Duration> {
         self.exchanges.get(peer)?.answer_by
     }
 
     /// Returns our digest for a peer, which answers with the adverts that we lack. It leaves out
     /// adverts whose stamps are far in the future. A wrong clock made those, and their successors
     /// have lower stamps, so the peer would not send them otherwise.
-    pub(crate) fn digest(&self, peer: &Peer, now: Now) -> Option<Action> {
+    pub(crate) fn send_digest(&self, peer: &Peer, now: Now) -> Option<Action> {
         let link = peer.link_id()?;
-        let sound = self.shared_with(peer).filter(|it| !is_too_far_ahead(it.stamp, now));
+        let sound =
+            self.adverts_shared_with(peer).filter(|draft| !is_too_far_ahead(draft.stamp, now));
         Some(send(link, Control::Digest(sound.map(|draft| (draft.key(), draft.stamp)).collect())))
     }
 
-    pub(crate) fn digests(&self, peers: &Peers, now: Now) -> Vec<Action> {
-        peers.values().filter_map(|peer| self.digest(peer, now)).collect()
+    pub(crate) fn send_digest_to_all(&self, peers: &Peers, now: Now) -> Vec<Action> {
+        peers.values().filter_map(|peer| self.send_digest(peer, now)).collect()
     }
 
     /// Answers a peer's digest with the adverts that the peer lacks.
@@ -160,9 +166,9 @@ impl Adverts {
         peers: &Peers,
         now: Now,
     ) -> Vec<Action> {
-        self.review_doubts(&peer.hello().gateway, digest);
+        self.update_doubts_from_digest(&peer.hello().gateway, digest);
         let theirs: BTreeMap<_, _> = digest.iter().map(|(key, stamp)| (key, *stamp)).collect();
-        let ours = self.shared_with(peer).map(|draft| (draft.key(), draft.stamp));
+        let ours = self.adverts_shared_with(peer).map(|draft| (draft.key(), draft.stamp));
         let lacking = ours.filter(|(key, stamp)| theirs.get(key).is_none_or(|known| known < stamp));
         let lacking: Vec<AdvertKey> = lacking.map(|(key, _)| key).collect();
         let Some(exchange) = self.exchanges.get_mut(&peer.hello().gateway) else {
@@ -170,12 +176,12 @@ impl Adverts {
         };
         exchange.owed.extend(lacking);
         exchange.answer_by.get_or_insert(now.mono + ANSWER_WAIT);
-        self.send_owed(peer, peers, now)
+        self.send_owed_adverts(peer, peers, now)
     }
 
     /// Handles a peer's request for renewals. Sends the adverts that are recent enough, and
     /// requests the others from their creators.
-    pub(crate) fn on_renew(
+    pub(crate) fn on_renewal_request(
         &mut self,
         peer: &Peer,
         mut keys: Vec<AdvertKey>,
@@ -186,12 +192,13 @@ impl Adverts {
         let Some(exchange) = self.exchanges.get_mut(gateway) else { return Vec::new() };
         let (link, source) = (exchange.link, RenewalSource::Link(exchange.link));
         exchange.owed.extend(keys.iter().cloned());
-        let mut actions = self.send_owed(peer, peers, now);
+        let mut actions = self.send_owed_adverts(peer, peers, now);
         // Our shortest path to the creator may lead through the peer that is asking us. That path
         // has then failed, so the request goes to our other peers.
         keys.retain(|key| {
-            self.exchanges.get(gateway).is_some_and(|exchange| exchange.owes(key))
-                && self.get(key).and_then(|advert| self.source_of(&advert.draft)) == Some(source)
+            self.exchanges.get(gateway).is_some_and(|exchange| exchange.owes_advert(key))
+                && self.get(key).and_then(|advert| self.renewal_source_for(&advert.draft))
+                    == Some(source)
         });
         let blocked = keys.into_iter().map(|key| (key, source)).collect();
         actions.extend(self.ask_for_renewals(link, blocked, peers, now));
@@ -200,41 +207,53 @@ impl Adverts {
 
     /// Sends or renews the adverts that peers are waiting for. Call it when the paths to their
     /// creators may have changed.
-    pub(crate) fn send_all_owed(&mut self, peers: &Peers, now: Now) -> Vec<Action> {
+    pub(crate) fn send_owed_adverts_to_all(&mut self, peers: &Peers, now: Now) -> Vec<Action> {
         self.renewals.retain(|_, request| request.at + REQUEST_MEMORY > now.mono);
         let waiting = self.exchanges.iter().filter(|(_, exchange)| !exchange.owed.is_empty());
         let waiting: Vec<&Peer> = waiting.filter_map(|(gateway, _)| peers.get(gateway)).collect();
-        waiting.into_iter().flat_map(|peer| self.send_owed(peer, peers, now)).collect()
+        waiting.into_iter().flat_map(|peer| self.send_owed_adverts(peer, peers, now)).collect()
     }
 
     /// Ends an answer that has waited long enough, and sends a checksum if one is due.
-    pub(crate) fn poll(&mut self, peer: &Peer, now: Duration) -> Vec<Action> {
+    pub(crate) fn send_due_checksum_and_end_answer(
+        &mut self,
+        peer: &Peer,
+        now: Duration,
+    ) -> Vec<Action> {
         let mut actions = Vec::new();
         let Some(exchange) = self.exchanges.get_mut(&peer.hello().gateway) else { return actions };
         let link = exchange.link;
-        if exchange.end_answer(now) {
+        if exchange.finish_digest_answer_if_ready(now) {
             actions.push(send(link, Control::Adverts { adverts: Vec::new(), answered: true }));
         }
         if exchange.next_checksum <= now {
             exchange.next_checksum = now + self.refresh;
-            actions.extend(self.checksum(peer).map(|sum| send(link, Control::Checksum(sum))));
+            actions.extend(
+                self.checksum_of_shared_adverts(peer).map(|sum| send(link, Control::Checksum(sum))),
+            );
         }
         actions
     }
 
     /// Returns true if a peer's checksum may be compared now, and then ignores further ones for a while.
-    pub(crate) fn admits_checksum(&mut self, peer: &Peer, now: Duration) -> bool {
+    pub(crate) fn try_claim_checksum_comparison(&mut self, peer: &Peer, now: Duration) -> bool {
         let exchange = self.exchanges.get_mut(&peer.hello().gateway);
-        let Some(exchange) = exchange.filter(|it| it.not_before <= now) else { return false };
+        let Some(exchange) = exchange.filter(|exchange| exchange.not_before <= now) else {
+            return false;
+        };
         exchange.not_before = now + self.refresh / 2;
         true
     }
 
     /// Sends a digest if the peer has other adverts.
     pub(crate) fn on_checksum(&mut self, peer: &Peer, theirs: u64, now: Now) -> Option<Action> {
-        let difference = self.checksum(peer)?.wrapping_sub(theirs);
+        let difference = self.checksum_of_shared_adverts(peer)?.wrapping_sub(theirs);
         let exchange = self.exchanges.get_mut(&peer.hello().gateway)?;
-        if exchange.needs_digest(difference) { self.digest(peer, now) } else { None }
+        if exchange.note_difference_and_check_digest_due(difference) {
+            self.send_digest(peer, now)
+        } else {
+            None
+        }
     }
 
     /// Ends the pauses between digests, because this gateway may now accept what it has refused.
@@ -252,11 +271,11 @@ impl Adverts {
     ) -> Vec<Action> {
         let key = advert.draft.key();
         self.renewals.remove(&key);
-        let waiting = self.exchanges.iter_mut().filter(|(_, exchange)| exchange.owes(&key));
+        let waiting = self.exchanges.iter_mut().filter(|(_, exchange)| exchange.owes_advert(&key));
         let settled = waiting.filter_map(|(gateway, exchange)| {
             let is_needed =
                 Some(gateway) != from && self.sharing.shares(peers.get(gateway)?, &advert.draft);
-            exchange.settle(&key, is_needed.then(|| advert.clone()), now)
+            exchange.settle_owed_advert(&key, is_needed.then(|| advert.clone()), now)
         });
         settled.collect()
     }
@@ -264,7 +283,7 @@ impl Adverts {
     /// Handles an advert that is not newer than the known one. It may still be the answer to our
     /// request for a renewal: if its creator's clock is behind ours, a copy that looks old here is
     /// recent for the sender.
-    pub(super) fn on_known_advert(
+    pub(super) fn on_advert_not_newer(
         &mut self,
         advert: &Advert,
         from: Option<&GatewayId>,
@@ -276,48 +295,59 @@ impl Adverts {
             return Vec::new();
         }
         let exchange = from.and_then(|peer| self.exchanges.get_mut(peer));
-        let source =
-            exchange.as_ref().map_or(RenewalSource::Ourselves, |it| RenewalSource::Link(it.link));
-        if self.renewals.get(&key).is_some_and(|it| it.is_to_all || it.source == source) {
+        let source = exchange
+            .as_ref()
+            .map_or(RenewalSource::Ourselves, |exchange| RenewalSource::Link(exchange.link));
+        if self
+            .renewals
+            .get(&key)
+            .is_some_and(|request| request.is_to_all || request.source == source)
+        {
             return self.pass_to_waiting_peers(advert, from, peers, now);
         }
         // The peer that sent the advert no longer needs it.
         Vec::from_iter(
-            exchange.filter(|it| it.owes(&key)).and_then(|it| it.settle(&key, None, now)),
+            exchange
+                .filter(|exchange| exchange.owes_advert(&key))
+                .and_then(|exchange| exchange.settle_owed_advert(&key, None, now)),
         )
     }
 
     /// Returns the checksum of the adverts that we share with a peer, or `None` while the peer's
     /// topology is unknown. That happens if a wrong clock makes us refuse all adverts, and
     /// comparing them would then repair nothing.
-    fn checksum(&self, peer: &Peer) -> Option<u64> {
+    fn checksum_of_shared_adverts(&self, peer: &Peer) -> Option<u64> {
         self.database.topology(&peer.hello().gateway)?;
-        let held = self.shared_with(peer).filter(|draft| self.holds(draft));
-        Some(held.map(hash).fold(0, u64::wrapping_add))
+        let held =
+            self.adverts_shared_with(peer).filter(|draft| self.stays_valid_without_refresh(draft));
+        Some(held.map(checksum_term_of).fold(0, u64::wrapping_add))
     }
 
-    fn shared_with<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a AdvertDraft> {
+    fn adverts_shared_with<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a AdvertDraft> {
         let Self { database, hints, sharing, .. } = self;
-        let all: Box<dyn Iterator<Item = &Advert>> = if sharing.is_our_spoke(peer) {
-            // This runs for each checksum of each link, so it visits no adverts of the other spokes.
-            let is_seen = sharing.seen_by(peer);
-            let regions = database.regions().filter(move |region| is_seen(region));
-            let gateways = regions.flat_map(|region| database.gateways_of(region));
-            Box::new(gateways.flat_map(|it| database.adverts_by(it).chain(hints.adverts_by(it))))
-        } else {
-            Box::new(database.adverts().chain(hints.adverts()))
-        };
+        let all: Box<dyn Iterator<Item = &Advert>> =
+            if sharing.is_our_spoke(peer) {
+                // This runs for each checksum of each link, so it visits no adverts of the other spokes.
+                let is_seen = sharing.seen_by(peer);
+                let regions = database.regions().filter(move |region| is_seen(region));
+                let gateways = regions.flat_map(|region| database.gateways_of(region));
+                Box::new(gateways.flat_map(|gateway| {
+                    database.adverts_by(gateway).chain(hints.adverts_by(gateway))
+                }))
+            } else {
+                Box::new(database.adverts().chain(hints.adverts()))
+            };
         all.map(|advert| &advert.draft).filter(move |draft| sharing.shares(peer, draft))
     }
 
     /// Returns true if an advert is held, because links lead to its creator. Only such adverts
     /// count in checksums, and can be renewed.
-    fn holds(&self, draft: &AdvertDraft) -> bool {
+    fn stays_valid_without_refresh(&self, draft: &AdvertDraft) -> bool {
         self.database.is_held(draft) && !self.hints.is_filter_part_without_summary(draft)
     }
 
     /// Sends the owed adverts that a peer can accept, and asks for renewals of the others.
-    fn send_owed(&mut self, peer: &Peer, peers: &Peers, now: Now) -> Vec<Action> {
+    fn send_owed_adverts(&mut self, peer: &Peer, peers: &Peers, now: Now) -> Vec<Action> {
         let Some((gateway, mut exchange)) = self.exchanges.remove_entry(&peer.hello().gateway)
         else {
             return Vec::new();
@@ -326,22 +356,24 @@ impl Adverts {
         exchange.owed.retain(|key| {
             let advert = self.get(key).filter(|advert| self.sharing.shares(peer, &advert.draft));
             let Some(advert) = advert else { return false };
-            if self.is_sendable(&advert.draft, &gateway, now) {
+            if self.is_sendable_without_renewal(&advert.draft, &gateway, now) {
                 ready.push(advert.clone());
                 return false;
             }
             // If the peer is our next hop to the creator, it is closer to the creator than we are,
             // and gets the advert from there.
             if self.presences.next_hop(&key.gateway) != Some(&gateway) {
-                wanted.extend(self.source_of(&advert.draft).map(|source| (key.clone(), source)));
+                wanted.extend(
+                    self.renewal_source_for(&advert.draft).map(|source| (key.clone(), source)),
+                );
             }
             true
         });
         exchange.awaited = wanted.iter().map(|(key, _)| key.clone()).collect();
-        let (link, answered) = (exchange.link, exchange.end_answer(now.mono));
+        let (link, answered) = (exchange.link, exchange.finish_digest_answer_if_ready(now.mono));
         self.exchanges.insert(gateway, exchange);
         let mut actions = if answered || !ready.is_empty() {
-            send_adverts(link, ready, answered)
+            send_adverts_in_batches(link, ready, answered)
         } else {
             Vec::new()
         };
@@ -350,18 +382,18 @@ impl Adverts {
     }
 
     /// Returns true if an advert can be sent to a peer without a renewal.
-    fn is_sendable(&self, draft: &AdvertDraft, peer: &GatewayId, now: Now) -> bool {
+    fn is_sendable_without_renewal(&self, draft: &AdvertDraft, peer: &GatewayId, now: Now) -> bool {
         let is_filter = matches!(draft.content, AdvertContent::HintsPart(_));
         draft.made.is_some_and(|made| made.abs_diff(now.unix) <= RENEW_AFTER)
             // A peer that has restarted must learn which stamps it has to exceed.
             || draft.gateway == *peer
             // Filters have no age limit.
-            || (is_filter && self.holds(draft))
+            || (is_filter && self.stays_valid_without_refresh(draft))
     }
 
     /// Returns where to ask for the renewal of an advert, or `None` if its creator is not present.
-    fn source_of(&self, draft: &AdvertDraft) -> Option<RenewalSource> {
-        if !self.holds(draft) {
+    fn renewal_source_for(&self, draft: &AdvertDraft) -> Option<RenewalSource> {
+        if !self.stays_valid_without_refresh(draft) {
             None
         } else if draft.gateway == self.me {
             // After our clock has jumped, we may have given up this stamp. A renewal with it could
@@ -416,16 +448,17 @@ fn due_renewal_request(
     waiting: LinkId,
     now: Duration,
 ) -> Option<RenewalRequest> {
-    let earlier = earlier.filter(|it| it.source == source && it.at + REQUEST_MEMORY > now);
-    let is_late = earlier.is_some_and(|it| it.at + ASK_ALL_AFTER <= now);
+    let earlier =
+        earlier.filter(|request| request.source == source && request.at + REQUEST_MEMORY > now);
+    let is_late = earlier.is_some_and(|request| request.at + ASK_ALL_AFTER <= now);
     let is_to_all = is_late || source == RenewalSource::Link(waiting);
-    let is_new = earlier.is_none_or(|it| is_to_all && !it.is_to_all);
+    let is_new = earlier.is_none_or(|request| is_to_all && !request.is_to_all);
     is_new.then_some(RenewalRequest { source, at: now, is_to_all })
 }
 
 /// Returns an advert's contribution to a checksum, as `link.proto` defines it. The kind is left
 /// out, because a gateway never uses a stamp twice.
-fn hash(draft: &AdvertDraft) -> u64 {
+fn checksum_term_of(draft: &AdvertDraft) -> u64 {
     let Stamp { incarnation, version } = draft.stamp;
     let (region, gateway) = (draft.region.as_str().as_bytes(), draft.gateway.as_str().as_bytes());
     fnv1a_of(&[&version.to_le_bytes(), &incarnation.0.to_le_bytes(), region, b"/", gateway])
@@ -433,7 +466,7 @@ fn hash(draft: &AdvertDraft) -> u64 {
 
 /// Sends adverts in messages with a limited number of adverts and bytes, so that a ping never waits
 /// long behind one. Returns at least one message; only the last may end the answer to a digest.
-fn send_adverts(link: LinkId, mut adverts: Vec<Advert>, answered: bool) -> Vec<Action> {
+fn send_adverts_in_batches(link: LinkId, mut adverts: Vec<Advert>, answered: bool) -> Vec<Action> {
     // Hints go last, because they can be large, and routes need only the other adverts.
     adverts.sort_by_key(|advert| advert.draft.content.kind().is_hint());
     let (mut actions, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);

@@ -32,7 +32,7 @@ const SPACING: Duration = Duration::from_secs(1);
 
 /// The result of the last search. Limit: one entry for each advert that is kept.
 #[derive(Debug, Default)]
-pub(super) struct Presences {
+pub(super) struct PresentGateways {
     /// For each present gateway, the peer on a shortest path to it.
     next_hops: BTreeMap<GatewayId, GatewayId>,
     /// The adverts that may be outdated, or whose signatures are no longer valid. No advert of
@@ -57,9 +57,9 @@ enum AdvertDoubt {
     Superseded,
 }
 
-impl Presences {
+impl PresentGateways {
     /// Ends the doubt about an advert that a valid one has replaced.
-    pub(super) fn on_replaced(&mut self, draft: &AdvertDraft) {
+    pub(super) fn clear_doubt_about_replaced_advert(&mut self, draft: &AdvertDraft) {
         if !self.doubted.is_empty() && self.doubted.remove(&draft.key()).is_some() {
             self.changes = None;
         }
@@ -80,11 +80,11 @@ impl Presences {
 
 impl Adverts {
     /// Returns the other gateways that advertise their addresses, and are present or recently were.
-    pub(crate) fn members(&self, now: Duration) -> Vec<Member> {
+    pub(crate) fn gateways_that_may_be_dialled(&self, now: Duration) -> Vec<Member> {
         let database = &self.database;
         let current = database.topologies().filter(|(gateway, ..)| {
             **gateway != self.me
-                && (database.holds(gateway) || self.grace_end(gateway, now).is_some())
+                && (database.holds(gateway) || self.may_be_dialled_until(gateway, now).is_some())
         });
         let members = current.filter_map(|(gateway, region, topology)| {
             let Presence { contact, reach, .. } = topology.presence.as_ref()?;
@@ -103,7 +103,7 @@ impl Adverts {
 
     /// Handles an advert that is refused for its date. If it is newer than the known one, that one
     /// may be outdated.
-    pub(crate) fn on_refused(&mut self, draft: &AdvertDraft) {
+    pub(crate) fn on_advert_refused_for_date(&mut self, draft: &AdvertDraft) {
         let key = draft.key();
         let known = self.get(&key).map(|known| &known.draft);
         if known.is_some_and(|known| known.region == draft.region && known.stamp < draft.stamp) {
@@ -118,11 +118,15 @@ impl Adverts {
     /// clock. None of its peers remembers its former adverts, so it cannot learn which stamps it
     /// has to exceed, and our advert must expire instead. If the digest has the same stamp as ours,
     /// it confirms our advert.
-    pub(super) fn review_doubts(&mut self, peer: &GatewayId, digest: &[(AdvertKey, Stamp)]) {
+    pub(super) fn update_doubts_from_digest(
+        &mut self,
+        peer: &GatewayId,
+        digest: &[(AdvertKey, Stamp)],
+    ) {
         for (key, theirs) in digest {
             let ours =
                 self.get(key).filter(|_| self.presences.next_hop(&key.gateway) == Some(peer));
-            let Some(ours) = ours.map(|it| it.draft.stamp) else { continue };
+            let Some(ours) = ours.map(|advert| advert.draft.stamp) else { continue };
             let presences = &mut self.presences;
             if key.kind == AdvertKind::Topology && ours.incarnation > theirs.incarnation {
                 presences.mark_outdated_or_invalid(key.clone(), AdvertDoubt::Superseded);
@@ -138,7 +142,7 @@ impl Adverts {
     /// Forgets the adverts that [`Self::review_doubts`] would doubt, if they are dated in the
     /// future. A wrong clock has made them, and they would keep their successors out until they
     /// expired. Returns true if there were any: routes may then change, and a digest must follow.
-    pub(crate) fn forget_postdated(
+    pub(crate) fn forget_adverts_dated_in_future(
         &mut self,
         peer: &GatewayId,
         digest: &[(AdvertKey, Stamp)],
@@ -163,7 +167,7 @@ impl Adverts {
     }
 
     /// Doubts the adverts of these gateways, because their signatures can no longer be verified.
-    pub(crate) fn on_unverified(&mut self, gateways: Vec<GatewayId>) {
+    pub(crate) fn on_signatures_unverifiable(&mut self, gateways: Vec<GatewayId>) {
         for gateway in gateways {
             self.presences.mark_outdated_or_invalid(
                 AdvertKey { gateway, kind: AdvertKind::Topology },
@@ -173,15 +177,15 @@ impl Adverts {
     }
 
     /// Gives refused adverts another chance, because trust or the clock has changed.
-    pub(crate) fn review_refusals(&mut self) {
+    pub(crate) fn give_refused_adverts_another_chance(&mut self) {
         self.presences.doubted.clear();
         self.presences.changes = None;
         self.reset_digest_backoff();
     }
 
     /// Returns when the next search is due.
-    pub(crate) fn presence_deadline(&self) -> Option<Duration> {
-        let Presences { not_before, grace_ends, .. } = self.presences;
+    pub(crate) fn next_presence_recompute_at(&self) -> Option<Duration> {
+        let PresentGateways { not_before, grace_ends, .. } = self.presences;
         let due = if self.is_presence_stale() { Some(not_before) } else { grace_ends };
         due.map(|due| due.max(not_before))
     }
@@ -192,7 +196,7 @@ impl Adverts {
 
     /// Finds the gateways that are present, and holds their adverts. [`Self::send_all_owed`] must
     /// follow.
-    pub(crate) fn review_presence(&mut self, peers: &Peers, now: Duration) {
+    pub(crate) fn recompute_present_gateways(&mut self, peers: &Peers, now: Duration) {
         let mut doubted = std::mem::take(&mut self.presences.doubted);
         let doubts = doubted.len();
         doubted.retain(|key, _| self.get(key).is_some());
@@ -200,26 +204,28 @@ impl Adverts {
             // A doubted advert has expired, and a peer may have a valid one.
             self.reset_digest_backoff();
         }
-        let next_hops = self.find_next_hops(peers, |_| true, |_| true);
-        let held = self.holdable(next_hops.keys(), &doubted);
+        let next_hops = self.next_hops_to_reachable_gateways(peers, |_| true, |_| true);
+        let held = self.gateways_whose_adverts_stay_valid(next_hops.keys(), &doubted);
         for gateway in self.database.hold(held, now) {
             self.hints.start_expiry_timer(&gateway, now);
         }
         let database = &self.database;
         let absent = database.topologies().filter(|(gateway, ..)| !database.holds(gateway));
-        self.presences = Presences {
+        self.presences = PresentGateways {
             next_hops,
             doubted,
             changes: Some(database.changes()),
             not_before: now + SPACING,
-            grace_ends: absent.filter_map(|(gateway, ..)| self.grace_end(gateway, now)).min(),
+            grace_ends: absent
+                .filter_map(|(gateway, ..)| self.may_be_dialled_until(gateway, now))
+                .min(),
         };
     }
 
     /// Returns the gateways that working links lead to, each with the peer on a shortest path to
     /// it. Paths begin only at peers that `is_first` accepts, and continue only through gateways
     /// that `is_next` accepts.
-    pub(crate) fn find_next_hops(
+    pub(crate) fn next_hops_to_reachable_gateways(
         &self,
         peers: &Peers,
         is_first: impl Fn(&GatewayId) -> bool,
@@ -229,14 +235,17 @@ impl Adverts {
         let first = first.map(|(peer, _)| (peer, peer));
         let mut frontier: VecDeque<(&GatewayId, &GatewayId)> = first.collect();
         let mut found: BTreeMap<_, _> = frontier.iter().copied().collect();
-        let known =
-            self.database.topologies().map(|(gateway, ..)| gateway).filter(|it| is_next(it));
+        let known = self
+            .database
+            .topologies()
+            .map(|(gateway, ..)| gateway)
+            .filter(|gateway| is_next(gateway));
         let mut missing: BTreeSet<&GatewayId> =
-            known.filter(|it| **it != self.me && !found.contains_key(it)).collect();
+            known.filter(|gateway| **gateway != self.me && !found.contains_key(gateway)).collect();
         while !missing.is_empty()
             && let Some((gateway, next_hop)) = frontier.pop_front()
         {
-            for other in self.working_links(gateway) {
+            for other in self.peers_with_working_link(gateway) {
                 if missing.contains(other) && self.has_working_link(other, gateway, peers) {
                     missing.remove(other);
                     found.insert(other, next_hop);
@@ -249,13 +258,14 @@ impl Adverts {
 
     /// Returns a hub's links with its spokes, which its topology leaves out. `our_cost` is the cost
     /// of our own link with the hub.
-    pub(crate) fn unlisted_links(
+    pub(crate) fn spoke_links_of_hub(
         &self,
         hub: &GatewayId,
         our_cost: Option<u32>,
         peers: &Peers,
     ) -> Cow<'_, SpokeLinks> {
-        let Some((region, _)) = self.database.topology(hub).filter(|(_, it)| it.hub) else {
+        let Some((region, _)) = self.database.topology(hub).filter(|(_, topology)| topology.hub)
+        else {
             return Cow::default();
         };
         match self.database.spoke_links(hub) {
@@ -266,7 +276,7 @@ impl Adverts {
                 // own region from its own end. A sibling counts only while its link with us works,
                 // because the advert of a dead sibling still lists its links.
                 let siblings =
-                    peers.iter().filter(|(_, it)| self.sharing.is_sibling(it) && it.works());
+                    peers.iter().filter(|(_, peer)| self.sharing.is_sibling(peer) && peer.works());
                 let theirs = siblings.filter_map(|(sibling, _)| {
                     let (_, topology) = self.database.topology(sibling)?;
                     Some((sibling.clone(), *topology.adjacencies.get(hub)?))
@@ -277,7 +287,7 @@ impl Adverts {
     }
 
     /// Returns the peers with which a gateway advertises a working link.
-    fn working_links(&self, gateway: &GatewayId) -> impl Iterator<Item = &GatewayId> {
+    fn peers_with_working_link(&self, gateway: &GatewayId) -> impl Iterator<Item = &GatewayId> {
         // A spoke does not need to infer its hub's links here, because they lead only to gateways
         // with which it has links itself.
         let database = &self.database;
@@ -293,15 +303,18 @@ impl Adverts {
     /// Returns true if a gateway advertises a working link with this peer.
     fn has_working_link(&self, gateway: &GatewayId, peer: &GatewayId, peers: &Peers) -> bool {
         self.database.topology(gateway).is_some_and(|(_, topology)| {
-            let unlisted = || self.unlisted_links(gateway, None, peers).get(peer).copied();
+            let unlisted = || self.spoke_links_of_hub(gateway, None, peers).get(peer).copied();
             let cost = topology.adjacencies.get(peer).copied().or_else(unlisted);
             cost.is_some_and(|cost| cost < SUSPECT_COST)
-                || topology.presence.as_ref().is_some_and(|it| it.unrouted.contains(peer))
+                || topology
+                    .presence
+                    .as_ref()
+                    .is_some_and(|presence| presence.unrouted.contains(peer))
         })
     }
 
     /// Returns this gateway and the present ones whose adverts may be held, with their incarnations.
-    fn holdable<'a>(
+    fn gateways_whose_adverts_stay_valid<'a>(
         &'a self,
         present: impl Iterator<Item = &'a GatewayId>,
         doubted: &BTreeMap<AdvertKey, AdvertDoubt>,
@@ -317,7 +330,7 @@ impl Adverts {
 
     /// Returns the time until which a gateway that is no longer present may still be dialled, or
     /// `None` if that has passed.
-    fn grace_end(&self, gateway: &GatewayId, now: Duration) -> Option<Duration> {
+    fn may_be_dialled_until(&self, gateway: &GatewayId, now: Duration) -> Option<Duration> {
         let end = self.database.refreshed(gateway, AdvertKind::Topology)? + MEMBER_GRACE;
         (end > now).then_some(end)
     }

@@ -62,12 +62,16 @@ impl Node {
         let collectives = [format!("c{changes}").parse().unwrap()].into();
         let offer = Offer { collectives, ..Offer::default() };
         let contents = vec![AdvertContent::Topology(topology.into()), AdvertContent::Offer(offer)];
-        let mut actions = adverts.advertise(contents, now);
+        let mut actions = adverts.advertise_changed_or_due(contents, now);
         if adverts.is_presence_stale() {
-            adverts.review_presence(peers, now.mono);
-            actions.extend(adverts.send_all_owed(peers, now));
+            adverts.recompute_present_gateways(peers, now.mono);
+            actions.extend(adverts.send_owed_adverts_to_all(peers, now));
         }
-        actions.extend(peers.values().flat_map(|peer| adverts.poll(peer, now.mono)));
+        actions.extend(
+            peers
+                .values()
+                .flat_map(|peer| adverts.send_due_checksum_and_end_answer(peer, now.mono)),
+        );
         actions
     }
 
@@ -78,18 +82,24 @@ impl Node {
         if let Control::Digest(digest) = message {
             actions = adverts.on_digest(peer, &digest, peers, now);
         } else if let Control::Renew(keys) = message {
-            actions = adverts.on_renew(peer, keys, peers, now);
+            actions = adverts.on_renewal_request(peer, keys, peers, now);
         } else if let Control::Checksum(checksum) = message {
             actions.extend(adverts.on_checksum(peer, checksum, now));
         } else if let Control::Adverts { adverts: sent, .. } = message {
             for advert in
                 sent.iter().filter(|it| it.draft.gateway != adverts.me).collect::<Vec<_>>()
             {
-                if advert.draft.gateway != *from && is_outdated(&advert.draft, now) {
-                    adverts.on_refused(&advert.draft);
+                if advert.draft.gateway != *from && is_too_old_to_be_relayed(&advert.draft, now) {
+                    adverts.on_advert_refused_for_date(&advert.draft);
                 } else {
-                    let taken = adverts.take(advert, now);
-                    actions.extend(adverts.pass_on(advert, taken, Some(from), peers, now.mono));
+                    let taken = adverts.store_if_newer(advert, now);
+                    actions.extend(adverts.pass_on_to_peers(
+                        advert,
+                        taken,
+                        Some(from),
+                        peers,
+                        now.mono,
+                    ));
                 }
             }
         }
@@ -155,7 +165,7 @@ impl Network {
             let peer = peers.enter(&name(there), |_| Peer::new(hello, Epoch(1), now));
             peer.connect(link, now);
             adverts.on_link_up(name(there), link, now);
-            let digest = Vec::from_iter(adverts.digest(peer, at(self.seconds)));
+            let digest = Vec::from_iter(adverts.send_digest(peer, at(self.seconds)));
             self.carry_out(here, digest);
         }
     }
@@ -196,8 +206,8 @@ impl Network {
             } else if let Action::Originate { draft } = action {
                 let Node { adverts, peers, .. } = &mut self.nodes[index];
                 let advert = Advert { draft, sealed: Bytes::new() };
-                let taken = adverts.take(&advert, now);
-                let actions = adverts.pass_on(&advert, taken, None, peers, now.mono);
+                let taken = adverts.store_if_newer(&advert, now);
+                let actions = adverts.pass_on_to_peers(&advert, taken, None, peers, now.mono);
                 self.carry_out(index, actions);
             }
         }

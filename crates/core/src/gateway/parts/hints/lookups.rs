@@ -161,7 +161,7 @@ impl Hinting {
             }
             if index.complete
                 && hint.holding == Holding::Unknown
-                && view.adverts.is_live(gateway, &view.fabric.routes)
+                && view.adverts.is_active_with_healthy_route(gateway, &view.fabric.routes)
             {
                 hint.holding = Holding::No;
             }
@@ -183,7 +183,7 @@ impl Hinting {
             view.adverts.hints().of_region(view.region()).filter_map(|(gateway, hints)| {
                 let index = hints.get(collective).filter(|index| index.may_contain(identity))?;
                 let answers = *gateway != view.me.gateway
-                    && view.adverts.is_live(gateway, &view.fabric.routes);
+                    && view.adverts.is_active_with_healthy_route(gateway, &view.fabric.routes);
                 answers.then_some((index.hints.read, gateway))
             });
         // The sibling with the latest reading knows most.

@@ -35,7 +35,7 @@ impl<'a> FabricView<'a> {
                 let view =
                     views.entry((region, collective)).or_insert_with(|| empty(region, collective));
                 let is_live = *gateway == self.me.gateway
-                    || self.adverts.is_live(gateway, &self.fabric.routes);
+                    || self.adverts.is_active_with_healthy_route(gateway, &self.fabric.routes);
                 view.complete |= index.complete && is_live;
                 add(view, gateway, index);
             }

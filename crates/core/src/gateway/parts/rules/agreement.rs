@@ -74,7 +74,7 @@ impl Rules {
     fn holdings<'a>(&'a self, view: FabricView<'a>) -> Holdings<'a> {
         Holdings {
             rules: self,
-            sharing: view.adverts.sharing(),
+            sharing: view.adverts.sharing_rules(),
             peers: view.peers,
             uses_list: view.config.regions.is_some(),
             now: view.now.mono,

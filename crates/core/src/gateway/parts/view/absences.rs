@@ -75,7 +75,7 @@ impl<'a> FabricView<'a> {
         let hubs = database.topologies().filter(|(gateway, _, topology)| {
             topology.hub
                 && **gateway != self.me.gateway
-                && self.adverts.is_live(gateway, &self.fabric.routes)
+                && self.adverts.is_active_with_healthy_route(gateway, &self.fabric.routes)
         });
         let reports: Vec<_> = hubs.filter_map(|(hub, ..)| database.spoke_report(hub)).collect();
         let ours = self.fabric.quiet_sites.quiet();
@@ -114,7 +114,10 @@ impl<'a> FabricView<'a> {
             || others.any(|(name, _, other)| {
                 other.adjacencies.contains_key(gateway)
                     || other.hub
-                        && self.adverts.unlisted_links(name, None, self.peers).contains_key(gateway)
+                        && self
+                            .adverts
+                            .spoke_links_of_hub(name, None, self.peers)
+                            .contains_key(gateway)
             });
         if is_there { topology.state } else { GatewayState::Left }
     }

@@ -86,7 +86,8 @@ impl<'a> FabricView<'a> {
             return Cow::Borrowed(topology);
         }
         let cost = self.peers.get(gateway).and_then(|peer| self.adjacency_cost(peer));
-        let mut adjacencies = self.adverts.unlisted_links(gateway, cost, self.peers).into_owned();
+        let mut adjacencies =
+            self.adverts.spoke_links_of_hub(gateway, cost, self.peers).into_owned();
         adjacencies.extend(topology.adjacencies.clone());
         Cow::Owned(Topology { adjacencies, ..topology.clone() })
     }

@@ -20,7 +20,7 @@ fn with_peer(test: impl FnOnce(Holdings<'_>)) {
     peers.link(LINK, us.gateway);
     test(Holdings {
         rules: &Rules::new(&config, at(0)),
-        sharing: Adverts::new(&config).sharing(),
+        sharing: Adverts::new(&config).sharing_rules(),
         peers: &peers,
         uses_list: false,
         now: Duration::ZERO,
