@@ -36,11 +36,11 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use self::paths::{PathUse, PeerPath, RegionPaths};
 use self::{
     graph::Delta,
-    table::{PeerDistances, TableChanges},
+    table::{ChangedDestinations, DistancesFromPeers},
 };
 pub(crate) use self::{
     graph::Graph,
-    step::{FrameStep, StepContext, next_step},
+    step::{RoutingContext, RoutingStep, next_routing_step},
     table::Table,
 };
 use crate::{
@@ -73,7 +73,7 @@ const UPDATABLE_MAX: usize = 8;
 #[derive(Debug)]
 struct CachedTable {
     table: Table,
-    distances: Option<PeerDistances>,
+    distances: Option<DistancesFromPeers>,
 }
 
 /// A gateway's id, its region and its advertised topology.
@@ -81,7 +81,7 @@ pub(crate) type GatewayTopology<'a> = (&'a GatewayId, &'a RegionId, &'a Topology
 
 impl Routes {
     /// Replaces the graph. Returns true if the new one is different.
-    pub(crate) fn update(&mut self, graph: Graph) -> bool {
+    pub(crate) fn replace_graph(&mut self, graph: Graph) -> bool {
         if graph == self.graph && !std::mem::take(&mut self.broken) {
             return false;
         }
@@ -95,14 +95,14 @@ impl Routes {
     /// Updates the graph with the new topology adverts of some gateways. Returns true if the graph
     /// has changed. Returns `None` if it has to be built again from all adverts: see
     /// [`Self::update`].
-    pub(crate) fn change<'a>(
+    pub(crate) fn apply_topology_changes<'a>(
         &mut self,
-        places: impl Iterator<Item = GatewayTopology<'a>>,
+        topologies: impl Iterator<Item = GatewayTopology<'a>>,
     ) -> Option<bool> {
         let mut delta = Delta::default();
         let mut whole = true;
-        for place in places {
-            whole &= self.graph.change(place, &mut delta);
+        for topology in topologies {
+            whole &= self.graph.change(topology, &mut delta);
         }
         if !whole {
             self.broken = true;
@@ -112,28 +112,32 @@ impl Routes {
             return Some(false);
         }
         let graph = &self.graph;
-        self.tables.retain(|origin, kept| kept.change(graph, *origin, &delta));
+        self.tables.retain(|origin, kept| kept.try_update_incrementally(graph, *origin, &delta));
         self.version += 1;
         Some(true)
     }
 
     /// Returns the routes of `me` for frames created in `origin`.
-    pub(crate) fn table(&mut self, me: &GatewayId, origin: &RegionId) -> &Table {
+    pub(crate) fn get_or_compute_table(&mut self, me: &GatewayId, origin: &RegionId) -> &Table {
         let graph = &self.graph;
         // A spoke's frames can use the shared table. A table of their own would only add paths that
         // return to the spoke and leave it again.
         let is_shared = self.spokes.contains(origin) && !graph.names_carriers(origin);
         let origin = if is_shared { None } else { graph.origin(origin) };
-        let room = self.tables.len() < UPDATABLE_MAX;
+        let keeps_distances = self.tables.len() < UPDATABLE_MAX;
         &self
             .tables
             .entry(origin)
-            .or_insert_with(|| CachedTable::new(graph, me, origin, room))
+            .or_insert_with(|| CachedTable::new(graph, me, origin, keeps_distances))
             .table
     }
 
     /// Returns the paths through each peer to every other region, for frames created in `origin`.
-    pub(crate) fn paths(&self, me: &GatewayId, origin: &RegionId) -> Vec<RegionPaths> {
+    pub(crate) fn paths_via_each_peer(
+        &self,
+        me: &GatewayId,
+        origin: &RegionId,
+    ) -> Vec<RegionPaths> {
         let origin = self.graph.origin(origin);
         let mut all = Vec::new();
         for (graph, destinations) in self.graph.by_carriers(origin) {
@@ -158,28 +162,36 @@ impl Routes {
         &self.graph
     }
 
-    pub(crate) fn version(&self) -> u64 {
+    pub(crate) fn graph_version(&self) -> u64 {
         self.version
     }
 }
 
 impl CachedTable {
-    fn new(graph: &Graph, me: &GatewayId, origin: graph::Origin, room: bool) -> Self {
+    fn new(graph: &Graph, me: &GatewayId, origin: graph::Origin, keeps_distances: bool) -> Self {
         if graph.has_carriers() {
             return Self { table: Table::new(graph, me, origin), distances: None };
         }
-        let distances = PeerDistances::new(graph, me, origin);
-        let table =
-            distances.as_ref().map_or_else(Table::default, |distances| distances.table(graph));
-        Self { table, distances: distances.filter(|_| room) }
+        let distances = DistancesFromPeers::new(graph, me, origin);
+        let table = distances
+            .as_ref()
+            .map_or_else(Table::default, |distances| distances.build_routing_table(graph));
+        Self { table, distances: distances.filter(|_| keeps_distances) }
     }
 
     /// Updates the table. Returns false if it has to be computed again.
-    fn change(&mut self, graph: &Graph, origin: graph::Origin, delta: &Delta) -> bool {
+    fn try_update_incrementally(
+        &mut self,
+        graph: &Graph,
+        origin: graph::Origin,
+        delta: &Delta,
+    ) -> bool {
         let Some(distances) = &mut self.distances else { return false };
-        let Some(gateways) = distances.change(graph, origin, &delta.shifts) else { return false };
-        let changes = TableChanges { gateways: &gateways, regions: &delta.regions };
-        self.table.refresh(graph, distances, changes);
+        let Some(gateways) = distances.apply_edge_changes(graph, origin, &delta.shifts) else {
+            return false;
+        };
+        let changes = ChangedDestinations { gateways: &gateways, regions: &delta.regions };
+        self.table.recompute_changed_routes(graph, distances, changes);
         true
     }
 }

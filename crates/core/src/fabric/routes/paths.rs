@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     graph::{Graph, Origin, UNREACHABLE},
-    table::{PeerDistances, PeerSearch},
+    table::{DistancesFromPeers, PeerWithDistances},
 };
 use crate::model::id::{GatewayId, RegionId};
 use crate::model::route::Route;
@@ -67,7 +67,7 @@ pub(super) fn paths(
     origin: Origin,
     spokes: &BTreeSet<RegionId>,
 ) -> Vec<RegionPaths> {
-    let Some(distances) = PeerDistances::new(graph, me, origin) else { return Vec::new() };
+    let Some(distances) = DistancesFromPeers::new(graph, me, origin) else { return Vec::new() };
     let home = graph.vertex(distances.me).map(|vertex| vertex.region);
     let mut ends: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for (number, _, vertex) in graph.gateways() {
@@ -76,16 +76,17 @@ pub(super) fn paths(
             ends.push(number);
         }
     }
-    let is_spoke =
-        |peer: &&PeerSearch| graph.place(peer.number).is_some_and(|(_, its)| spokes.contains(its));
+    let is_spoke = |peer: &&PeerWithDistances| {
+        graph.place(peer.number).is_some_and(|(_, its)| spokes.contains(its))
+    };
     let dead_ends = distances.dead_ends.values().flatten().filter(|peer| !is_spoke(peer));
-    let always: Vec<&PeerSearch> = distances.transit_peers.iter().chain(dead_ends).collect();
+    let always: Vec<&PeerWithDistances> = distances.transit_peers.iter().chain(dead_ends).collect();
     let others = graph.regions().filter(|(number, _)| Some(*number) != home);
     others
         .map(|(number, region)| {
             let ends = ends.get(&number).map_or(&[][..], Vec::as_slice);
-            let route = distances.route(graph, ends);
-            let path = |peer: &PeerSearch| path(graph, peer, ends, route.as_ref());
+            let route = distances.route_to_nearest(graph, ends);
+            let path = |peer: &PeerWithDistances| path(graph, peer, ends, route.as_ref());
             let there = distances.dead_ends.get(&number).into_iter().flatten().filter(is_spoke);
             let peers = always.iter().copied().chain(there);
             let mut paths: Vec<PeerPath> = peers.filter_map(path).collect();
@@ -97,12 +98,12 @@ pub(super) fn paths(
 
 fn path(
     graph: &Graph,
-    peer: &PeerSearch,
+    peer: &PeerWithDistances,
     ends: &[usize],
     route: Option<&Route>,
 ) -> Option<PeerPath> {
     let via = graph.gateway(peer.number)?.clone();
-    let rest = ends.iter().map(|end| peer.distance(*end)).min();
+    let rest = ends.iter().map(|end| peer.distance_to(*end)).min();
     let rest = rest.filter(|rest| *rest != UNREACHABLE);
     let is_backup =
         |route: &Route| route.backup.as_ref().is_some_and(|backup| backup.next_hop == via);

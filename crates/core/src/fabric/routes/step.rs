@@ -7,7 +7,7 @@ use super::Table;
 
 /// The next step for a frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum FrameStep {
+pub(crate) enum RoutingStep {
     /// Publish it on our own broker.
     Publish,
     /// Send it to this peer.
@@ -20,7 +20,7 @@ pub(crate) enum FrameStep {
 
 /// Everything besides the frame that its next step depends on.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct StepContext<'a, F> {
+pub(crate) struct RoutingContext<'a, F> {
     /// The routing table for frames of this origin.
     pub(crate) table: &'a Table,
     /// True if this gateway is in the destination region and has a broker.
@@ -35,10 +35,10 @@ pub(crate) struct StepContext<'a, F> {
 ///
 /// No gateway gets the same frame twice, whatever the tables contain. They may be older or newer
 /// than those of the previous gateways.
-pub(crate) fn next_step(
+pub(crate) fn next_routing_step(
     frame: &Frame,
-    context: &StepContext<'_, impl Fn(&GatewayId) -> bool>,
-) -> FrameStep {
+    context: &RoutingContext<'_, impl Fn(&GatewayId) -> bool>,
+) -> RoutingStep {
     // If only a suspect link leads to the preferred gateway, any gateway of its region may publish
     // the frame instead.
     let preferred = context.prefer.and_then(|gateway| context.table.gateway(gateway));
@@ -47,18 +47,18 @@ pub(crate) fn next_step(
     let straight = |route: &Route| pick_next_hop(route, frame, &context.open);
     let detour = |route: &Route| pick_backup(route, frame, &context.open);
     match preferred.and_then(straight) {
-        Some(peer) => return hop_or_limit(peer, frame),
-        None if context.publishes => return FrameStep::Publish,
+        Some(peer) => return forward_unless_hop_limit_reached(peer, frame),
+        None if context.publishes => return RoutingStep::Publish,
         None => {}
     }
     let on = preferred
         .and_then(detour)
         .or_else(|| region.and_then(straight))
         .or_else(|| region.and_then(detour))
-        .or_else(|| region.and_then(|route| pick_escape(route, frame, context)));
+        .or_else(|| region.and_then(|route| pick_last_resort_peer(route, frame, context)));
     // No usable peer is left. If the routes lead back to where the frame has been, the gateways
     // there have lost their routes, and ours will change soon. So the frame waits.
-    on.map_or(FrameStep::Wait, |peer| hop_or_limit(peer, frame))
+    on.map_or(RoutingStep::Wait, |peer| forward_unless_hop_limit_reached(peer, frame))
 }
 
 /// Chooses among the next hops that are open and have not had the frame. The choice depends on the
@@ -89,13 +89,13 @@ fn pick_backup(
 /// That happens if costs changed while the frame was on its way, so that the best route now leads
 /// back through gateways that would drop it. This route will not change again, so waiting would
 /// lose the frame.
-fn pick_escape(
+fn pick_last_resort_peer(
     route: &Route,
     frame: &Frame,
-    context: &StepContext<'_, impl Fn(&GatewayId) -> bool>,
+    context: &RoutingContext<'_, impl Fn(&GatewayId) -> bool>,
 ) -> Option<GatewayId> {
     let leads_back = route.next_hops.iter().all(|peer| has_visited(frame, peer));
-    let mut peers = context.table.escapes(&frame.end.to).iter().filter(|_| leads_back);
+    let mut peers = context.table.last_resort_peers(&frame.end.to).iter().filter(|_| leads_back);
     peers.find(|peer| !has_visited(frame, peer) && (context.open)(peer)).cloned()
 }
 
@@ -103,6 +103,10 @@ fn has_visited(frame: &Frame, peer: &GatewayId) -> bool {
     frame.hop.visited.contains(peer)
 }
 
-fn hop_or_limit(peer: GatewayId, frame: &Frame) -> FrameStep {
-    if frame.hop.limit == 0 { FrameStep::Drop(DropReason::HopLimit) } else { FrameStep::Hop(peer) }
+fn forward_unless_hop_limit_reached(peer: GatewayId, frame: &Frame) -> RoutingStep {
+    if frame.hop.limit == 0 {
+        RoutingStep::Drop(DropReason::HopLimit)
+    } else {
+        RoutingStep::Hop(peer)
+    }
 }

@@ -22,7 +22,7 @@ pub(crate) struct Table {
     gateways: BTreeMap<GatewayId, Route>,
     regions: BTreeMap<RegionId, Route>,
     /// The peers besides the next hops that reach each region, in the order in which they are tried.
-    escapes: BTreeMap<RegionId, Vec<GatewayId>>,
+    last_resort_peers: BTreeMap<RegionId, Vec<GatewayId>>,
 }
 
 impl Table {
@@ -30,14 +30,17 @@ impl Table {
     pub(super) fn new(graph: &Graph, me: &GatewayId, origin: Origin) -> Self {
         let mut table = Self::default();
         for (graph, destinations) in graph.by_carriers(origin) {
-            let Some(distances) = PeerDistances::new(&graph, me, origin) else { continue };
-            let Self { gateways, regions, escapes } = distances.table(&graph);
+            let Some(distances) = DistancesFromPeers::new(&graph, me, origin) else { continue };
+            let Self { gateways, regions, last_resort_peers: escapes } =
+                distances.build_routing_table(&graph);
             let is_there = |gateway: &GatewayId| {
                 graph.region_of(gateway).is_some_and(|region| destinations.contains(region))
             };
             table.gateways.extend(gateways.into_iter().filter(|(gateway, _)| is_there(gateway)));
             table.regions.extend(regions.into_iter().filter(|(to, _)| destinations.contains(to)));
-            table.escapes.extend(escapes.into_iter().filter(|(to, _)| destinations.contains(to)));
+            table
+                .last_resort_peers
+                .extend(escapes.into_iter().filter(|(to, _)| destinations.contains(to)));
         }
         table
     }
@@ -46,13 +49,13 @@ impl Table {
     ///
     /// A route depends only on the distances from the peers to its ends, and on whether the peers'
     /// paths avoid the next hops and this gateway.
-    pub(super) fn refresh(
+    pub(super) fn recompute_changed_routes(
         &mut self,
         graph: &Graph,
-        distances: &PeerDistances,
-        changes: TableChanges<'_>,
+        distances: &DistancesFromPeers,
+        changes: ChangedDestinations<'_>,
     ) {
-        let TableChanges { gateways, regions } = changes;
+        let ChangedDestinations { gateways, regions } = changes;
         let names: BTreeSet<&GatewayId> =
             gateways.iter().filter_map(|number| graph.gateway(*number)).collect();
         let uses_changed_hop = |route: Option<&Route>| {
@@ -63,18 +66,30 @@ impl Table {
         let others = graph.gateways().filter(|(number, ..)| *number != distances.me);
         for (number, gateway, _) in others.filter(|_| !gateways.is_empty()) {
             if all || gateways.contains(&number) || uses_changed_hop(self.gateways.get(gateway)) {
-                put(&mut self.gateways, gateway, distances.route(graph, &[number]));
+                insert_or_remove(
+                    &mut self.gateways,
+                    gateway,
+                    distances.route_to_nearest(graph, &[number]),
+                );
             }
         }
-        let ends = distances.ends(graph);
+        let ends = distances.usable_gateways_by_region(graph);
         for (number, region) in graph.regions() {
             let ends = ends.get(&number).map_or(&[][..], Vec::as_slice);
             let changed =
                 regions.contains(&number) || ends.iter().any(|end| gateways.contains(end));
             if all || changed || uses_changed_hop(self.regions.get(region)) {
-                let paths = distances.paths(graph, ends);
-                put(&mut self.escapes, region, escapes(graph, &paths));
-                put(&mut self.regions, region, distances.route_over(graph, ends, paths));
+                let paths = distances.paths_via_each_peer(graph, ends);
+                insert_or_remove(
+                    &mut self.last_resort_peers,
+                    region,
+                    rank_last_resort_peers(graph, &paths),
+                );
+                insert_or_remove(
+                    &mut self.regions,
+                    region,
+                    distances.route_from_cheapest_paths(graph, ends, paths),
+                );
             }
         }
     }
@@ -84,22 +99,22 @@ impl Table {
     }
 
     /// Returns the peers to try if a frame for this region has already visited the next hops.
-    pub(super) fn escapes(&self, region: &RegionId) -> &[GatewayId] {
-        self.escapes.get(region).map_or(&[], Vec::as_slice)
+    pub(super) fn last_resort_peers(&self, region: &RegionId) -> &[GatewayId] {
+        self.last_resort_peers.get(region).map_or(&[], Vec::as_slice)
     }
 
     pub(crate) fn gateway(&self, gateway: &GatewayId) -> Option<&Route> {
         self.gateways.get(gateway)
     }
 
-    pub(crate) fn regions(&self) -> &BTreeMap<RegionId, Route> {
+    pub(crate) fn routes_by_region(&self) -> &BTreeMap<RegionId, Route> {
         &self.regions
     }
 }
 
 /// The changes after which a table is updated.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct TableChanges<'a> {
+pub(super) struct ChangedDestinations<'a> {
     /// The gateways whose distances have changed, by number.
     pub(super) gateways: &'a BTreeSet<usize>,
     /// The regions in which the set of usable gateways has changed, by number.
@@ -109,15 +124,15 @@ pub(super) struct TableChanges<'a> {
 /// The distances from each peer of one gateway to all other gateways, from which its routes are
 /// computed.
 #[derive(Debug)]
-pub(super) struct PeerDistances {
+pub(super) struct DistancesFromPeers {
     pub(super) me: usize,
     /// `None` if other gateways may not send through this one.
     own: Option<OwnDistances>,
     /// The peers that may pass frames on to other regions.
-    pub(super) transit_peers: Vec<PeerSearch>,
+    pub(super) transit_peers: Vec<PeerWithDistances>,
     /// The peers that may pass frames on only within their own region, by the number of that
     /// region.
-    pub(super) dead_ends: BTreeMap<usize, Vec<PeerSearch>>,
+    pub(super) dead_ends: BTreeMap<usize, Vec<PeerWithDistances>>,
 }
 
 /// The distances from this gateway to all others.
@@ -129,7 +144,7 @@ struct OwnDistances {
 
 /// A peer to which frames may be sent, with the result of the search from it.
 #[derive(Debug)]
-pub(super) struct PeerSearch {
+pub(super) struct PeerWithDistances {
     pub(super) number: usize,
     /// The cost of the link to the peer.
     pub(super) link: u64,
@@ -142,12 +157,12 @@ pub(super) struct PeerSearch {
 /// A path to a destination through one peer.
 #[derive(Clone, Copy)]
 struct PathViaPeer<'a> {
-    peer: &'a PeerSearch,
+    peer: &'a PeerWithDistances,
     /// The distance from the peer to the destination.
     rest: u64,
 }
 
-impl PeerDistances {
+impl DistancesFromPeers {
     pub(super) fn new(graph: &Graph, me: &GatewayId, origin: Origin) -> Option<Self> {
         let me = graph.number(me)?;
         let vertex = graph.vertex(me)?;
@@ -156,9 +171,9 @@ impl PeerDistances {
             OwnDistances { me, distances }
         });
         let mut transit_peers = Vec::new();
-        let mut dead_ends: BTreeMap<usize, Vec<PeerSearch>> = BTreeMap::new();
+        let mut dead_ends: BTreeMap<usize, Vec<PeerWithDistances>> = BTreeMap::new();
         for edge in graph.edges_for(vertex, origin) {
-            let mut peer = PeerSearch::new(graph, edge, me, origin);
+            let mut peer = PeerWithDistances::new(graph, edge, me, origin);
             // A sibling is never treated as a dead end, even if our region is one. It may send
             // frames back to us, and only the full search accounts for that.
             match graph.dead_end(edge.to, origin).filter(|region| *region != vertex.region) {
@@ -167,7 +182,7 @@ impl PeerDistances {
                     dead_ends.entry(region).or_default().push(peer);
                 }
                 None => {
-                    peer.search(graph, origin, own.as_ref());
+                    peer.recompute_distances(graph, origin, own.as_ref());
                     transit_peers.push(peer);
                 }
             }
@@ -182,7 +197,7 @@ impl PeerDistances {
     /// A search stays valid if no changed edge was on a shortest path, and none makes a path
     /// shorter. In a fabric with many links, a change therefore repeats the searches of only one or
     /// two peers.
-    pub(super) fn change(
+    pub(super) fn apply_edge_changes(
         &mut self,
         graph: &Graph,
         origin: Origin,
@@ -198,7 +213,7 @@ impl PeerDistances {
         };
         let shifts: Vec<&Shift> = shifts.iter().filter(leads).collect();
         let moves = |own: &OwnDistances| {
-            shifts.iter().any(|shift| touches(&own.distances, shift, UNREACHABLE))
+            shifts.iter().any(|shift| may_change_distances(&own.distances, shift, UNREACHABLE))
         };
         if self.own.as_ref().is_some_and(moves) {
             return None;
@@ -206,9 +221,10 @@ impl PeerDistances {
         let mut changed = BTreeSet::new();
         let own = self.own.as_ref();
         for peer in &mut self.transit_peers {
-            let bound = |shift: &Shift| peer.bound(own, shift.to);
-            if shifts.iter().any(|shift| touches(&peer.distances, shift, bound(shift))) {
-                let before = peer.search(graph, origin, own);
+            let bound = |shift: &Shift| peer.distance_through_us(own, shift.to);
+            if shifts.iter().any(|shift| may_change_distances(&peer.distances, shift, bound(shift)))
+            {
+                let before = peer.recompute_distances(graph, origin, own);
                 peer.distances.compare(&before, &mut changed);
             }
         }
@@ -224,16 +240,17 @@ impl PeerDistances {
     }
 
     /// Returns the complete table.
-    pub(super) fn table(&self, graph: &Graph) -> Table {
+    pub(super) fn build_routing_table(&self, graph: &Graph) -> Table {
         let mut table = Table::default();
         // Reporting this gateway as changed makes `refresh` compute every route.
-        let changes = TableChanges { gateways: &[self.me].into(), regions: &BTreeSet::new() };
-        table.refresh(graph, self, changes);
+        let changes =
+            ChangedDestinations { gateways: &[self.me].into(), regions: &BTreeSet::new() };
+        table.recompute_changed_routes(graph, self, changes);
         table
     }
 
     /// Returns the usable gateways of each region, without this one.
-    fn ends(&self, graph: &Graph) -> BTreeMap<usize, Vec<usize>> {
+    fn usable_gateways_by_region(&self, graph: &Graph) -> BTreeMap<usize, Vec<usize>> {
         let mut ends: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
         let usable =
             graph.gateways().filter(|(number, _, vertex)| vertex.usable && *number != self.me);
@@ -244,43 +261,49 @@ impl PeerDistances {
     }
 
     /// Returns the route to the nearest of `ends`, which are in one region.
-    pub(super) fn route(&self, graph: &Graph, ends: &[usize]) -> Option<Route> {
-        self.route_over(graph, ends, self.paths(graph, ends))
+    pub(super) fn route_to_nearest(&self, graph: &Graph, destinations: &[usize]) -> Option<Route> {
+        self.route_from_cheapest_paths(
+            graph,
+            destinations,
+            self.paths_via_each_peer(graph, destinations),
+        )
     }
 
     /// Returns the path through each peer to the nearest of `ends`.
-    fn paths(&self, graph: &Graph, ends: &[usize]) -> Vec<PathViaPeer<'_>> {
+    fn paths_via_each_peer(&self, graph: &Graph, destinations: &[usize]) -> Vec<PathViaPeer<'_>> {
         let path = |peer| {
-            let rest = ends.iter().map(|end| PeerSearch::distance(peer, *end)).min()?;
+            let rest =
+                destinations.iter().map(|end| PeerWithDistances::distance_to(peer, *end)).min()?;
             (rest != UNREACHABLE).then_some(PathViaPeer { peer, rest })
         };
-        let first = ends.first().and_then(|end| graph.vertex(*end));
+        let first = destinations.first().and_then(|end| graph.vertex(*end));
         let there = first.and_then(|end| self.dead_ends.get(&end.region));
         self.transit_peers.iter().chain(there.into_iter().flatten()).filter_map(path).collect()
     }
 
     /// Returns the route that uses the cheapest of these paths, which all lead to `ends`.
-    fn route_over(
+    fn route_from_cheapest_paths(
         &self,
         graph: &Graph,
-        ends: &[usize],
+        destinations: &[usize],
         paths: Vec<PathViaPeer<'_>>,
     ) -> Option<Route> {
         let cost = paths.iter().map(PathViaPeer::cost).min()?;
         let (best, others): (Vec<_>, Vec<_>) =
             paths.into_iter().partition(|path| path.cost() == cost);
-        let nearest = |end: &&usize| best.iter().any(|path| path.peer.distance(**end) == path.rest);
+        let nearest =
+            |end: &&usize| best.iter().any(|path| path.peer.distance_to(**end) == path.rest);
         Some(Route {
-            cost: saturate(cost),
-            next_hops: names(graph, best.iter().map(|path| path.peer.number)),
-            ends: names(graph, ends.iter().filter(nearest).copied()),
-            backup: self.backup(graph, &best, &others),
+            cost: saturate_to_u32(cost),
+            next_hops: gateway_ids(graph, best.iter().map(|path| path.peer.number)),
+            ends: gateway_ids(graph, destinations.iter().filter(nearest).copied()),
+            backup: self.best_loop_free_backup(graph, &best, &others),
         })
     }
 
     /// Returns the best loop-free alternate. It prefers a peer whose paths also avoid the next
     /// hops, because that still works if a next hop has died, and then the cheapest.
-    fn backup(
+    fn best_loop_free_backup(
         &self,
         graph: &Graph,
         best: &[PathViaPeer<'_>],
@@ -288,18 +311,19 @@ impl PeerDistances {
     ) -> Option<Backup> {
         let cost = best.first()?.cost();
         let passable = self.own.is_some();
-        let loop_free = others.iter().filter(|path| !passable || path.avoids(self.me, cost));
+        let loop_free =
+            others.iter().filter(|path| !passable || path.avoids_gateway(self.me, cost));
         let rated = loop_free.map(|path| {
-            let protects = best.iter().all(|next| path.avoids(next.peer.number, next.rest));
+            let protects = best.iter().all(|next| path.avoids_gateway(next.peer.number, next.rest));
             (!protects, path.cost(), path.peer.number)
         });
         let (exposed, cost, number) = rated.min()?;
         let next_hop = graph.gateway(number)?.clone();
-        Some(Backup { next_hop, cost: saturate(cost), node_protecting: !exposed })
+        Some(Backup { next_hop, cost: saturate_to_u32(cost), node_protecting: !exposed })
     }
 }
 
-impl PeerSearch {
+impl PeerWithDistances {
     fn new(graph: &Graph, edge: Edge, me: usize, origin: Origin) -> Self {
         let vertex = graph.vertex(edge.to).filter(|vertex| vertex.passable);
         let back = vertex.and_then(|peer| graph.edges_for(peer, origin).find(|edge| edge.to == me));
@@ -313,8 +337,14 @@ impl PeerSearch {
     /// The search leaves out gateways to which the peer's path through us is as short as any other.
     /// The peer is not an alternate for them, and no shortest path of an alternate leads through
     /// them. With many links, this leaves little to search.
-    fn search(&mut self, graph: &Graph, origin: Origin, own: Option<&OwnDistances>) -> Distances {
-        let bounds = (0..graph.vertex_count()).map(|to| self.bound(own, to)).collect();
+    fn recompute_distances(
+        &mut self,
+        graph: &Graph,
+        origin: Origin,
+        own: Option<&OwnDistances>,
+    ) -> Distances {
+        let bounds =
+            (0..graph.vertex_count()).map(|to| self.distance_through_us(own, to)).collect();
         let mut distances = graph.distances(self.number, origin, bounds);
         if let (Some(own), Some(back)) = (own, self.back)
             && let Some(home) = distances.get_mut(own.me)
@@ -326,14 +356,14 @@ impl PeerSearch {
 
     /// Returns the length of the peer's path through us to a gateway. It bounds the search for
     /// other paths.
-    fn bound(&self, own: Option<&OwnDistances>, to: usize) -> u64 {
+    fn distance_through_us(&self, own: Option<&OwnDistances>, to: usize) -> u64 {
         let (Some(own), Some(back)) = (own, self.back) else { return UNREACHABLE };
         // If we cannot reach a gateway, neither can this peer, or we would reach it through the
         // peer. A bound of 0 leaves it out of the search.
         own.distances.to(to).checked_add(back).unwrap_or(0)
     }
 
-    pub(super) fn distance(&self, to: usize) -> u64 {
+    pub(super) fn distance_to(&self, to: usize) -> u64 {
         self.distances.to(to)
     }
 }
@@ -345,15 +375,15 @@ impl PathViaPeer<'_> {
 
     /// Returns true if all shortest paths of the peer avoid a gateway that is `rest` away from the
     /// destination.
-    fn avoids(&self, gateway: usize, rest: u64) -> bool {
-        self.rest < self.peer.distance(gateway).saturating_add(rest)
+    fn avoids_gateway(&self, gateway: usize, rest: u64) -> bool {
+        self.rest < self.peer.distance_to(gateway).saturating_add(rest)
     }
 }
 
 /// Returns true if a changed edge may change the result of a search: it was on a shortest path, or
 /// it makes a path shorter. `bound` is the distance from which the search ignored paths to the
 /// edge's end.
-fn touches(distances: &Distances, shift: &Shift, bound: u64) -> bool {
+fn may_change_distances(distances: &Distances, shift: &Shift, bound: u64) -> bool {
     let (from, to) = (distances.to(shift.from), distances.to(shift.to));
     if from == UNREACHABLE {
         return false;
@@ -365,7 +395,7 @@ fn touches(distances: &Distances, shift: &Shift, bound: u64) -> bool {
 /// Returns the peers whose paths are not the shortest, in the order in which to try them, or `None`
 /// if there are none. Paths over suspect links come last. Among the others, peers in the
 /// destination region come before cheaper paths, because a frame cannot get stuck again there.
-fn escapes(graph: &Graph, paths: &[PathViaPeer<'_>]) -> Option<Vec<GatewayId>> {
+fn rank_last_resort_peers(graph: &Graph, paths: &[PathViaPeer<'_>]) -> Option<Vec<GatewayId>> {
     let shortest = paths.iter().map(PathViaPeer::cost).min()?;
     let mut others: Vec<&PathViaPeer<'_>> =
         paths.iter().filter(|path| path.cost() > shortest).collect();
@@ -374,11 +404,11 @@ fn escapes(graph: &Graph, paths: &[PathViaPeer<'_>]) -> Option<Vec<GatewayId>> {
     (!others.is_empty()).then(|| peers.take(ESCAPES_MAX).cloned().collect())
 }
 
-fn names(graph: &Graph, numbers: impl Iterator<Item = usize>) -> BTreeSet<GatewayId> {
+fn gateway_ids(graph: &Graph, numbers: impl Iterator<Item = usize>) -> BTreeSet<GatewayId> {
     numbers.filter_map(|number| graph.gateway(number)).cloned().collect()
 }
 
-fn put<K: Ord + Clone, V>(table: &mut BTreeMap<K, V>, key: &K, value: Option<V>) {
+fn insert_or_remove<K: Ord + Clone, V>(table: &mut BTreeMap<K, V>, key: &K, value: Option<V>) {
     match value {
         Some(value) => drop(table.insert(key.clone(), value)),
         None => drop(table.remove(key)),
@@ -386,6 +416,6 @@ fn put<K: Ord + Clone, V>(table: &mut BTreeMap<K, V>, key: &K, value: Option<V>)
 }
 
 /// Returns a cost for display, limited to the largest `u32`.
-fn saturate(cost: u64) -> u32 {
+fn saturate_to_u32(cost: u64) -> u32 {
     u32::try_from(cost).unwrap_or(u32::MAX)
 }

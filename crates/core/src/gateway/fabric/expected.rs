@@ -190,7 +190,7 @@ impl Gateway {
         {
             self.on_forget(region);
         }
-        self.fabric.routes.table(&self.me.gateway, &self.me.region);
+        self.fabric.routes.get_or_compute_table(&self.me.gateway, &self.me.region);
         let claims = self.follow_hubs();
         self.adverts.recompute_sites_of_other_hubs();
         self.rules.set_sites(self.adverts.sites());

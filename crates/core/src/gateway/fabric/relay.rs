@@ -151,7 +151,10 @@ impl Gateway {
             return direct;
         }
         let from = from.filter(|_| self.fabric.routes.graph().has_carriers());
-        let table = self.fabric.routes.table(&self.me.gateway, from.unwrap_or(&self.me.region));
+        let table = self
+            .fabric
+            .routes
+            .get_or_compute_table(&self.me.gateway, from.unwrap_or(&self.me.region));
         let Some(route) = table.gateway(gateway) else { return direct };
         let link_of = |peer: &GatewayId| self.peers.get(peer).and_then(|peer| peer.open_link());
         let backup = route.backup.iter().map(|backup| &backup.next_hop);

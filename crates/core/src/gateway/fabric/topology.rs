@@ -103,7 +103,7 @@ impl Gateway {
         self.review_spoke_links();
         // A link that was lost and came back during a pause changes no route, but frames wait for it.
         if self.update_graph(&stale) || stale.paused_until.is_some() {
-            let _ = self.fabric.routes.table(&self.me.gateway, &self.me.region);
+            let _ = self.fabric.routes.get_or_compute_table(&self.me.gateway, &self.me.region);
             self.reroute();
             self.ledger.on_routes_changed(self.now.mono);
         }
@@ -126,7 +126,7 @@ impl Gateway {
         if !stale.all {
             let ours = topology.iter().map(|topology| (me, region, topology));
             let theirs = stale.others.iter().chain(hubs.keys()).filter_map(place);
-            if let Some(changed) = self.fabric.routes.change(ours.chain(theirs)) {
+            if let Some(changed) = self.fabric.routes.apply_topology_changes(ours.chain(theirs)) {
                 return changed;
             }
         }
@@ -136,7 +136,7 @@ impl Gateway {
             (gateway, region, hubs.get(gateway).unwrap_or(topology))
         });
         let places: Vec<_> = std::iter::once((me, region, &topology)).chain(others).collect();
-        self.fabric.routes.update(Graph::new(&places))
+        self.fabric.routes.replace_graph(Graph::new(&places))
     }
 
     pub(crate) fn set_state(&mut self, state: GatewayState) {

@@ -6,7 +6,7 @@ use crate::{
     Connection, DropReason, Epoch, Frame, Gateway, GatewayId, Incarnation, LinkId, Malformed,
     RegionId, Sequenced,
     delivery::{queued::Queued, session::IncomingFrameCheck},
-    fabric::routes::{FrameStep, StepContext, next_step},
+    fabric::routes::{RoutingContext, RoutingStep, next_routing_step},
     gateway::{
         message::Traffic,
         parts::{broker::fair_queue::WaitingFrame, ledger::drops::Undelivered, view::FabricView},
@@ -93,10 +93,10 @@ impl Gateway {
         let visited = end.creator.gateway == self.me.gateway
             || queued.frame.hop.visited.contains(&self.me.gateway);
         let step = if visited {
-            FrameStep::Drop(DropReason::Visited)
+            RoutingStep::Drop(DropReason::Visited)
         } else {
             let ruled = ruled.and_then(|()| self.rules.check_halts_of_frame(end));
-            ruled.map_or_else(FrameStep::Drop, |()| self.next_step(&queued.frame))
+            ruled.map_or_else(RoutingStep::Drop, |()| self.next_step(&queued.frame))
         };
         self.take_step(step, queued, Some(credit));
     }
@@ -105,36 +105,38 @@ impl Gateway {
     pub(crate) fn forward(&mut self, queued: Queued) {
         let halted = self.rules.check_halts_of_frame(&queued.frame.end);
         let allowed = halted.and_then(|()| self.siblings.check_new_join(&queued, self.view()));
-        let mut step = allowed.map_or_else(FrameStep::Drop, |()| self.next_step(&queued.frame));
+        let mut step = allowed.map_or_else(RoutingStep::Drop, |()| self.next_step(&queued.frame));
         let end = &queued.frame.end;
-        if step == FrameStep::Wait
+        if step == RoutingStep::Wait
             && let Some(request) = self.traffic.discovery_for_away_site(end, self.view())
         {
             self.counting.on_dropped_for_away_site(request, &end.to);
-            step = FrameStep::Drop(DropReason::Away);
+            step = RoutingStep::Drop(DropReason::Away);
         }
         self.take_step(step, queued, None);
     }
 
-    fn take_step(&mut self, step: FrameStep, mut queued: Queued, credit: Option<Credit>) {
+    fn take_step(&mut self, step: RoutingStep, mut queued: Queued, credit: Option<Credit>) {
         // The hold begins when the route is lost, however long the frame has waited for its turn.
         let hold_from_now =
             || self.now.mono + self.traffic.hold_for(&queued.frame.end.to, self.view());
         queued.held_until =
-            (step == FrameStep::Wait).then(|| queued.held_until.unwrap_or_else(hold_from_now));
+            (step == RoutingStep::Wait).then(|| queued.held_until.unwrap_or_else(hold_from_now));
         let lane = match step {
             // Events hold no credit while they wait for our broker.
-            FrameStep::Publish if queued.frame.has_event() => Ok(Some(self.me.gateway.clone())),
-            FrameStep::Publish => {
+            RoutingStep::Publish if queued.frame.has_event() => Ok(Some(self.me.gateway.clone())),
+            RoutingStep::Publish => {
                 self.broker.queue_frame(WaitingFrame { queued, credit });
                 return;
             }
-            FrameStep::Hop(peer) => Ok(Some(peer)),
-            FrameStep::Wait if credit.is_some() && !self.traffic.may_wait(&queued, self.view()) => {
+            RoutingStep::Hop(peer) => Ok(Some(peer)),
+            RoutingStep::Wait
+                if credit.is_some() && !self.traffic.may_wait(&queued, self.view()) =>
+            {
                 Err(DropReason::NoRoute)
             }
-            FrameStep::Wait => Ok(None),
-            FrameStep::Drop(reason) => Err(reason),
+            RoutingStep::Wait => Ok(None),
+            RoutingStep::Drop(reason) => Err(reason),
         };
         if let Some(credit) = credit {
             self.peers.release(&credit, &self.config, self.now.mono);
@@ -149,29 +151,29 @@ impl Gateway {
     }
 
     /// Returns where a frame goes next. All routing decisions of the gateway are made here.
-    pub(crate) fn next_step(&mut self, frame: &Frame) -> FrameStep {
+    pub(crate) fn next_step(&mut self, frame: &Frame) -> RoutingStep {
         let (me, end) = (&self.me, &frame.end);
         if self.rules.start().is_waiting() && matches!(end.body, crate::Body::Request(_)) {
-            return FrameStep::Wait;
+            return RoutingStep::Wait;
         }
         let other = |gateway: &&GatewayId| {
             **gateway != me.gateway && self.adverts.database().is_usable(gateway, end)
         };
         let prefer = end.prefer.as_ref().filter(other);
-        let here = StepContext {
+        let here = RoutingContext {
             publishes: end.to == me.region
                 && self.broker.is_up()
                 && !self.broker.is_bystander(self.view(), &self.rules),
             prefer,
             open: |peer: &GatewayId| self.peers.takes_frames(peer),
-            table: self.fabric.routes.table(&me.gateway, &end.creator.region),
+            table: self.fabric.routes.get_or_compute_table(&me.gateway, &end.creator.region),
         };
-        match next_step(frame, &here) {
-            FrameStep::Publish => self
+        match next_routing_step(frame, &here) {
+            RoutingStep::Publish => self
                 .rules
                 .sibling_to_vouch(frame, self.view())
-                .map_or(FrameStep::Publish, FrameStep::Hop),
-            step @ (FrameStep::Hop(_) | FrameStep::Wait | FrameStep::Drop(_)) => step,
+                .map_or(RoutingStep::Publish, RoutingStep::Hop),
+            step @ (RoutingStep::Hop(_) | RoutingStep::Wait | RoutingStep::Drop(_)) => step,
         }
     }
 

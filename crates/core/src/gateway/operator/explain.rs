@@ -121,7 +121,7 @@ impl Explainer<'_> {
             caller,
             request,
             first_hand: entry == self.view.me.gateway,
-            table_version: self.view.fabric.routes.version(),
+            table_version: self.view.fabric.routes.graph_version(),
             checks: Vec::new(),
             candidates: Vec::new(),
             refused: None,

@@ -233,7 +233,7 @@ impl Gateway {
     fn is_behind_suspect_link(&mut self, gateway: &GatewayId) -> bool {
         let peer = self.peers.get(gateway).filter(|peer| peer.link().is_some());
         let direct = peer.map(|peer| peer.is_suspect());
-        let table = self.fabric.routes.table(&self.me.gateway, &self.me.region);
+        let table = self.fabric.routes.get_or_compute_table(&self.me.gateway, &self.me.region);
         let routed = table.gateway(gateway).map(crate::Route::is_suspect);
         direct.into_iter().chain(routed).min() == Some(true)
     }

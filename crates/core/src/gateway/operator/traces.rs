@@ -9,7 +9,7 @@ use crate::{
     Action, BarrierId, Body, Control, Creator, DropReason, EndToEnd, Frame, Gateway, GatewayId,
     Hop, LinkOrder, Now, PROBE_HOPS_MAX, Priority, Probe, ProbeEnd, ProbeHop, QuestionKey,
     RegionId, ReplyBody, UnitId,
-    fabric::routes::FrameStep,
+    fabric::routes::RoutingStep,
     gateway::{fabric::links::send, message::create::flow_of, operator::probes::NewTrace},
 };
 
@@ -72,19 +72,19 @@ impl Gateway {
         let gateways = probe.hops.len();
         let step = match self.rules.check_passage(&probe, self.view()) {
             Ok(()) => self.next_step(&outward(&probe, &self.me.gateway)),
-            Err(reason) => FrameStep::Drop(reason),
+            Err(reason) => RoutingStep::Drop(reason),
         };
         match step {
-            FrameStep::Hop(_) if gateways >= usize::from(probe.turn) => {
+            RoutingStep::Hop(_) if gateways >= usize::from(probe.turn) => {
                 self.turn(probe, ProbeEnd::Turned, came);
             }
-            FrameStep::Hop(peer) => self.hop(&mut probe, peer, came),
-            FrameStep::Publish if self.probes.has_room() => {
+            RoutingStep::Hop(peer) => self.hop(&mut probe, peer, came),
+            RoutingStep::Publish if self.probes.has_room() => {
                 self.probes.wait_for_broker(probe, came)
             }
-            FrameStep::Publish => self.turn(probe, ProbeEnd::Arrived, came),
-            FrameStep::Wait => self.turn(probe, ProbeEnd::NoWay, came),
-            FrameStep::Drop(reason) => self.turn(probe, ProbeEnd::Dropped(reason), came),
+            RoutingStep::Publish => self.turn(probe, ProbeEnd::Arrived, came),
+            RoutingStep::Wait => self.turn(probe, ProbeEnd::NoWay, came),
+            RoutingStep::Drop(reason) => self.turn(probe, ProbeEnd::Dropped(reason), came),
         }
     }
 
@@ -103,11 +103,11 @@ impl Gateway {
         let creator = self.peers.get(&probe.creator);
         let linked = creator.is_some_and(|peer| peer.takes_frames() && !peer.is_suspect());
         let step = if linked {
-            FrameStep::Hop(probe.creator.clone())
+            RoutingStep::Hop(probe.creator.clone())
         } else {
             self.next_step(&homeward(&probe, &self.me.gateway))
         };
-        if let FrameStep::Hop(peer) = step {
+        if let RoutingStep::Hop(peer) = step {
             self.hop(&mut probe, peer, came);
         } // else: the trace ends with its timeout.
     }

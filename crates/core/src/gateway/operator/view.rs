@@ -75,7 +75,7 @@ impl Gateway {
             foreign: self.ledger.drops().foreign,
             siblings: self.siblings.sibling_beacons().map(|it| it.gateway.clone()).collect(),
             alarms: self.alarms.iter().map(|alarm| AlarmView { alarm: alarm.clone() }).collect(),
-            table_version: self.fabric.routes.version(),
+            table_version: self.fabric.routes.graph_version(),
             policy: self.rules.policy_view(now),
             orders: self.orders(),
             disagreements: self.rules.disagreements(now.mono, self.view()),
@@ -91,7 +91,7 @@ impl Gateway {
     /// routing table, so call it again only when [`Snapshot::table_version`] has changed.
     #[must_use]
     pub fn paths(&self) -> Vec<RegionPaths> {
-        self.fabric.routes.paths(&self.me.gateway, &self.me.region)
+        self.fabric.routes.paths_via_each_peer(&self.me.gateway, &self.me.region)
     }
 
     /// Returns the units that this gateway has created since its start.
@@ -116,7 +116,7 @@ impl Gateway {
     /// Returns the version of the routing table.
     #[must_use]
     pub fn table_version(&self) -> u64 {
-        self.fabric.routes.version()
+        self.fabric.routes.graph_version()
     }
 
     /// Returns the stamp of the advert that this gateway holds under a key, or `None` without one.

@@ -100,7 +100,7 @@ proptest! {
             let scratch = Graph::new(&ours.chain(others).collect::<Vec<_>>());
             prop_assert_eq!(gateway.fabric.routes.graph(), &scratch, "{:?}", step);
             for origin in (0..GATEWAYS).map(region) {
-                let kept = gateway.fabric.routes.table(&me.gateway, &origin).clone();
+                let kept = gateway.fabric.routes.get_or_compute_table(&me.gateway, &origin).clone();
                 prop_assert_eq!(kept, scratch.table(&me.gateway, &origin), "{:?}", step);
             }
         }

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::plan::{Plan, REGIONS, graph_of, name, plans, region};
 use crate::{
     Frame, GatewayId, Hop,
-    fabric::routes::{FrameStep, Graph, StepContext, Table, next_step},
+    fabric::routes::{Graph, RoutingContext, RoutingStep, Table, next_routing_step},
     testing::reply_frame,
 };
 
@@ -93,12 +93,12 @@ fn decide(
     plan: &Plan,
     graph: &Graph,
     open: impl Fn(&GatewayId) -> bool,
-) -> FrameStep {
+) -> RoutingStep {
     let origin = graph.origin(&frame.end.creator.region);
     let table = Table::new(graph, &name(at), origin);
-    next_step(
+    next_routing_step(
         frame,
-        &StepContext {
+        &RoutingContext {
             table: &table,
             publishes: region(plan.home(at)) == frame.end.to && plan.gateways[at].2,
             prefer: frame.end.prefer.as_ref().filter(|gateway| **gateway != name(at)),
@@ -141,9 +141,9 @@ proptest! {
             let truth = &story.versions[version];
             let open = |peer: &GatewayId| truth.neighbours(at).any(|index| name(index) == *peer);
             match decide(&frame, at, truth, &story.belief(at, version), open) {
-                FrameStep::Publish | FrameStep::Drop(_) => break,
-                FrameStep::Wait => {}
-                FrameStep::Hop(peer) => {
+                RoutingStep::Publish | RoutingStep::Drop(_) => break,
+                RoutingStep::Wait => {}
+                RoutingStep::Hop(peer) => {
                     frame.hop.leave(&name(at));
                     prop_assert!(!frame.hop.visited.contains(&peer), "{:?}", frame.hop.visited);
                     at = truth.neighbours(at).find(|index| name(*index) == peer).unwrap();
@@ -168,7 +168,7 @@ proptest! {
         frame.hop.visited = visited.iter().copied().map(name).collect();
         let is_exit = |peer: usize| plan.home(peer) == draft.to && plan.is_usable(peer);
         if plan.neighbours(at).any(|peer| is_exit(peer) && !visited.contains(&peer)) {
-            prop_assert_ne!(decide(&frame, at, &plan, &graph, |_| true), FrameStep::Wait);
+            prop_assert_ne!(decide(&frame, at, &plan, &graph, |_| true), RoutingStep::Wait);
         }
     }
 
@@ -194,12 +194,12 @@ proptest! {
                 !(gone && route.next_hops.contains(peer))
             };
             match decide(&frame, at, &plan, &graph, open) {
-                FrameStep::Hop(peer) => {
+                RoutingStep::Hop(peer) => {
                     frame.hop.leave(&name(at));
                     at = (0..plan.count()).find(|index| name(*index) == peer).unwrap();
                 }
-                FrameStep::Publish => break,
-                step @ (FrameStep::Wait | FrameStep::Drop(_)) => {
+                RoutingStep::Publish => break,
+                step @ (RoutingStep::Wait | RoutingStep::Drop(_)) => {
                     prop_assert!(false, "{:?} at {}", step, at);
                 }
             }

@@ -115,9 +115,9 @@ impl Told {
     fn tell(&self, routes: &mut Routes, changed: &[usize]) -> bool {
         let gone = changed.iter().any(|index| !self.known.contains(index));
         let places = changed.iter().map(|index| &self.all[*index]).map(|(a, b, c)| (a, b, c));
-        let kept = if gone { None } else { routes.change(places) };
+        let kept = if gone { None } else { routes.apply_topology_changes(places) };
         kept.is_some() || {
-            routes.update(self.graph());
+            routes.replace_graph(self.graph());
             false
         }
     }
@@ -137,7 +137,7 @@ proptest! {
         let me = name(me % plan.count());
         let mut told = Told::new(&plan);
         let mut routes = Routes::default();
-        routes.update(told.graph());
+        routes.replace_graph(told.graph());
         for (index, turn) in turns.iter().enumerate() {
             let changed: BTreeSet<usize> =
                 turn.iter().flat_map(|happening| told.happen(happening)).collect();
@@ -147,7 +147,7 @@ proptest! {
             // Some tables are needed only now and then.
             for origin in asked.iter().chain([&0]).filter(|origin| (index + **origin) % 3 > 0) {
                 let wanted = Table::new(&scratch, &me, scratch.origin(&region(*origin)));
-                let table = routes.table(&me, &region(*origin));
+                let table = routes.get_or_compute_table(&me, &region(*origin));
                 prop_assert_eq!(table, &wanted, "turn {} {:?}, r{}", index, turn, origin);
             }
         }
@@ -163,14 +163,14 @@ fn in_a_mesh_a_change_between_two_other_gateways_only_updates_the_table() {
     let plan = Plan { gateways, transit: [true; REGIONS], edges: edges.collect() };
     let mut told = Told::new(&plan);
     let mut routes = Routes::default();
-    routes.update(told.graph());
+    routes.replace_graph(told.graph());
     for (a, b, cost) in [(3, 7, 11), (7, 3, 9), (5, 11, 30), (11, 5, 8), (4, 10, 10)] {
-        let before = routes.table(&name(0), &region(0)).clone();
+        let before = routes.get_or_compute_table(&name(0), &region(0)).clone();
         let changed = told.happen(&Happening::Says(a, b, cost));
         assert!(told.tell(&mut routes, &changed), "{a} {b}");
         assert!(routes.peek(&region(0)).is_some(), "{a} {b}: updated, not removed");
         let scratch = told.graph();
         let wanted = Table::new(&scratch, &name(0), scratch.origin(&region(0)));
-        assert_eq!(routes.table(&name(0), &region(0)), &wanted, "{before:?}");
+        assert_eq!(routes.get_or_compute_table(&name(0), &region(0)), &wanted, "{before:?}");
     }
 }

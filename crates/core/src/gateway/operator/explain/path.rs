@@ -11,7 +11,7 @@ use crate::{
     RegionId, ReplyBody, RequestBody, Route, Target, UnitId,
     fabric::{
         database::Database,
-        routes::{FrameStep, StepContext, Table, next_step},
+        routes::{RoutingContext, RoutingStep, Table, next_routing_step},
     },
     gateway::message::{create::flow_of, node_events::EVENTS},
 };
@@ -95,23 +95,23 @@ impl Explainer<'_> {
         };
         let prefer = end.prefer.as_ref().filter(other);
         let publishes = *to == end.creator.region && (!first_hand || self.broker.is_up());
-        let step = next_step(&frame, &StepContext { publishes, prefer, open, table });
+        let step = next_routing_step(&frame, &RoutingContext { publishes, prefer, open, table });
         let route = table.region(to);
         let path = match &step {
-            FrameStep::Hop(peer) => assumptions.path(&frame, entry, peer),
-            FrameStep::Publish | FrameStep::Wait | FrameStep::Drop(_) => Vec::new(),
+            RoutingStep::Hop(peer) => assumptions.path(&frame, entry, peer),
+            RoutingStep::Publish | RoutingStep::Wait | RoutingStep::Drop(_) => Vec::new(),
         };
         let next = match step {
-            FrameStep::Publish => NextStep::Publish,
-            FrameStep::Hop(peer) => {
+            RoutingStep::Publish => NextStep::Publish,
+            RoutingStep::Hop(peer) => {
                 let among = |route: Option<&Route>| {
                     route.is_some_and(|route| route.next_hops.contains(&peer))
                 };
                 let preferred = prefer.and_then(|gateway| table.gateway(gateway));
                 NextStep::Hop { backup: !among(route) && !among(preferred), peer }
             }
-            FrameStep::Wait => NextStep::Wait,
-            FrameStep::Drop(reason) => NextStep::Drop { reason },
+            RoutingStep::Wait => NextStep::Wait,
+            RoutingStep::Drop(reason) => NextStep::Drop { reason },
         };
         let queued = first_hand.then(|| self.traffic.queues.size_before(frame.priority(), to));
         PathToRegion { next, route: route.cloned(), path, queued }

@@ -14,7 +14,7 @@ const SUPPRESSED_COST: u32 = 1_000_000;
 
 impl<'a> FabricView<'a> {
     pub(crate) fn answering_regions(self) -> Option<impl Iterator<Item = &'a RegionId>> {
-        let routes = self.fabric.routes.peek(&self.me.region)?.regions().iter();
+        let routes = self.fabric.routes.peek(&self.me.region)?.routes_by_region().iter();
         let regions = routes.filter(|(_, route)| !route.is_suspect()).map(|(region, _)| region);
         Some(regions.filter(move |region| **region != self.me.region))
     }
