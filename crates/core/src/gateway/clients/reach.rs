@@ -318,7 +318,11 @@ impl AnswerBuilder<'_> {
                 report.doubt = report.doubt.or(loss);
             }
             let entered = self.evidence.entered.unwrap_or(self.now.mono);
-            let overdue = self.gateway.view().overdue_gateway(&view.region, entered, self.now.mono);
+            let overdue = self.gateway.view().overdue_gateway_on_return_path(
+                &view.region,
+                entered,
+                self.now.mono,
+            );
             report.overdue_gateway = overdue.map(ToString::to_string);
         }
         let records = self.gateway.ledger.account().records();

@@ -36,7 +36,7 @@ const REROUTE_TIME: Duration = Duration::from_secs(2);
 impl Peer {
     /// Returns true if the peer may have died, or its link may have stalled, while routes still led
     /// through it. `entered` is the time at which the request entered the fabric.
-    fn is_overdue(&self, entered: Duration, periods: &Periods, now: Duration) -> bool {
+    fn may_have_stalled_since(&self, entered: Duration, periods: &Periods, now: Duration) -> bool {
         let Some(Link { health, .. }) = &self.link else {
             // The link broke after the request was sent. Any replies that the peer has buffered
             // arrive only if it resumes the session.
@@ -59,7 +59,7 @@ impl Peer {
 impl<'a> FabricView<'a> {
     /// Returns a peer that may delay or lose a region's replies to a request. `entered` is the time
     /// at which the request entered the fabric.
-    pub(crate) fn overdue_gateway(
+    pub(crate) fn overdue_gateway_on_return_path(
         self,
         region: &'a RegionId,
         entered: Duration,
@@ -67,7 +67,7 @@ impl<'a> FabricView<'a> {
     ) -> Option<&'a GatewayId> {
         self.gateways_on_return_paths(region).find(|gateway| {
             let peer = self.peers.get(gateway);
-            peer.is_some_and(|peer| peer.is_overdue(entered, &self.config.periods, now))
+            peer.is_some_and(|peer| peer.may_have_stalled_since(entered, &self.config.periods, now))
                 || self.peers.has_broken_since(gateway, entered)
         })
     }
