@@ -137,19 +137,19 @@ impl Job {
         self.kind
     }
 
-    pub(crate) fn is_named(&self) -> bool {
+    pub(crate) fn is_named_by_job_option(&self) -> bool {
         matches!(self.kind, JobKind::Named { .. })
     }
 
     /// Returns true if the user has named the job, so that cron may repeat the command: with
     /// `--job`, or with `--except` and the file of such a job. Only then do failures in earlier
     /// runs stop a later one.
-    pub(crate) fn has_name(&self) -> bool {
-        self.is_named() || self.path().is_some_and(has_chosen_name)
+    pub(crate) fn has_user_chosen_name(&self) -> bool {
+        self.is_named_by_job_option() || self.path().is_some_and(has_chosen_name)
     }
 
     /// Returns true if an earlier command has worked on the job.
-    pub(crate) fn has_history(&self) -> bool {
+    pub(crate) fn has_earlier_runs(&self) -> bool {
         matches!(self.kind, JobKind::Continued | JobKind::Named { is_new: false })
     }
 
@@ -177,7 +177,7 @@ impl Job {
 
     /// Returns true if the command can skip its search, because it could not send the action to any
     /// node.
-    pub(crate) fn is_idle(&self) -> bool {
+    pub(crate) fn can_skip_search(&self) -> bool {
         let progress = &self.progress;
         if progress.hold.is_some() || self.stays_stopped() {
             return true;
@@ -186,44 +186,48 @@ impl Job {
         // raise a limit that is a percentage.
         let stays_at_limit =
             self.is_at_limit() && progress.scope.is_empty() && progress.retried().next().is_none();
-        self.is_named() && (!progress.needs_search() || stays_at_limit)
+        self.is_named_by_job_option() && (!progress.needs_search() || stays_at_limit)
     }
 
-    pub(crate) fn excludes(&self, node: &Identity) -> bool {
-        self.excludes_name(node.as_str())
+    pub(crate) fn must_skip_node(&self, node: &Identity) -> bool {
+        self.must_skip_node_named(node.as_str())
     }
 
-    fn excludes_name(&self, node: &str) -> bool {
+    fn must_skip_node_named(&self, node: &str) -> bool {
         let state = self.progress.state_by_name(node);
         // A named job sends the action only to its own waiting nodes. Other jobs also accept new
         // nodes.
-        if self.is_named() { !state.is_some_and(State::is_waiting) } else { !is_askable(state) }
+        if self.is_named_by_job_option() {
+            !state.is_some_and(State::is_waiting)
+        } else {
+            !is_askable(state)
+        }
     }
 
     /// Returns true if the command continues the job, and looks for exactly its nodes.
-    pub(crate) fn is_repeated(&self) -> bool {
-        self.has_history() && self.has_same_selection
+    pub(crate) fn is_rerun_with_same_selection(&self) -> bool {
+        self.has_earlier_runs() && self.has_same_selection
     }
 
     /// Removes the nodes that this command would have skipped anyway from a search's missed nodes.
-    pub(crate) fn narrow_missed(&self, missed: &mut Missed) {
-        missed.retain(|node| !self.excludes_name(node));
-        if self.is_named() {
+    pub(crate) fn remove_skipped_from_missed(&self, missed: &mut Missed) {
+        missed.retain(|node| !self.must_skip_node_named(node));
+        if self.is_named_by_job_option() {
             missed.retain_numbers(|region| self.progress.scope.contains(region));
         }
     }
 
     /// Removes the nodes that must not be asked, and returns them.
-    pub(crate) fn take_excluded(&self, nodes: &mut Vec<Identity>) -> Vec<Identity> {
-        nodes.extract_if(.., |node| self.excludes(node)).collect()
+    pub(crate) fn take_nodes_to_skip(&self, nodes: &mut Vec<Identity>) -> Vec<Identity> {
+        nodes.extract_if(.., |node| self.must_skip_node(node)).collect()
     }
 
     /// Adds the nodes that a search has found or missed, and fixes the regions that it has covered.
-    pub(crate) fn add_search(&mut self, search: &Search<'_>) -> Result<(), JobError> {
+    pub(crate) fn record_search_result(&mut self, search: &Search<'_>) -> Result<(), JobError> {
         if !self.has_same_selection {
             return Ok(());
         }
-        self.write(self.progress.after_search(search))
+        self.store_and_apply_records(self.progress.after_search(search))
     }
 
     /// Leaves out nodes that are online, but to which the command does not apply, for example
@@ -235,44 +239,51 @@ impl Job {
     ) -> Result<Vec<Identity>, JobError> {
         // If this command selects differently, a node that it does not match may still match the
         // job.
-        if self.has_history() && !self.has_same_selection {
+        if self.has_earlier_runs() && !self.has_same_selection {
             return Ok(Vec::new());
         }
         let leaving = self.progress.leaving(nodes, reason);
-        self.write(self.progress.change(leaving.clone(), State::LeftOut(reason), |_| true))?;
+        self.store_and_apply_records(self.progress.change(
+            leaving.clone(),
+            State::LeftOut(reason),
+            |_| true,
+        ))?;
         Ok(leaving)
     }
 
     /// Makes the job search all regions again, after a search that no gateway answered. Nodes keep
     /// their states.
-    pub(crate) fn reopen(&mut self) -> Result<(), JobError> {
-        self.write(vec![Record::Reopened])
+    pub(crate) fn reopen_all_regions(&mut self) -> Result<(), JobError> {
+        self.store_and_apply_records(vec![Record::Reopened])
     }
 
     /// Notes further regions that the job has reached.
-    pub(crate) fn cover(&mut self, regions: BTreeSet<&str>) -> Result<(), JobError> {
-        self.write(Vec::from_iter(self.progress.cover(regions.into_iter())))
+    pub(crate) fn record_regions_reached(
+        &mut self,
+        regions: BTreeSet<&str>,
+    ) -> Result<(), JobError> {
+        self.store_and_apply_records(Vec::from_iter(self.progress.cover(regions.into_iter())))
     }
 
     /// Stores the regions of the nodes that are still open, so that they can be dismissed with their region.
     /// A job with a name also stores those of the command's other nodes, to report where they are done.
-    pub(crate) fn store_regions<'a>(
+    pub(crate) fn record_node_regions<'a>(
         &mut self,
         region_of: impl Fn(&str) -> Option<&'a str>,
     ) -> Result<(), JobError> {
-        let has_name = self.has_name();
+        let has_name = self.has_user_chosen_name();
         let done = self.current.iter();
         let done = done.filter(|node| has_name && self.progress.state(node) == Some(State::Done));
         let moved = self.progress.in_states(State::is_open).chain(done).filter_map(|node| {
             let region = region_of(node.as_str())?;
             (self.progress.regions.of(node) != Some(region)).then_some((node, region))
         });
-        self.write(Label::for_all(moved).map(Record::Located).collect())
+        self.store_and_apply_records(Label::for_all(moved).map(Record::Located).collect())
     }
 
     /// Leaves out the nodes of a user's list, which also dismisses failed, silent and missed ones.
     /// `entries` has the names that a person has written, and may have misspelt.
-    pub(crate) fn leave_out(
+    pub(crate) fn leave_out_listed_nodes(
         &mut self,
         nodes: Vec<Identity>,
         mut entries: Vec<Identity>,
@@ -285,70 +296,97 @@ impl Job {
         if !entries.is_empty() {
             records.push(Record::Unchecked(Names(entries)));
         }
-        self.write(records)
+        self.store_and_apply_records(records)
     }
 
     /// Replaces the exclusion lists that later commands may need again.
-    pub(crate) fn set_needed_lists(&mut self, lists: Vec<NeededList>) -> Result<(), JobError> {
+    pub(crate) fn record_needed_exclusion_lists(
+        &mut self,
+        lists: Vec<NeededList>,
+    ) -> Result<(), JobError> {
         let has_changed = lists != self.progress.needed_lists;
-        self.write(Vec::from_iter(has_changed.then_some(Record::NeededLists(lists))))
+        self.store_and_apply_records(Vec::from_iter(
+            has_changed.then_some(Record::NeededLists(lists)),
+        ))
     }
 
     /// Notes that later commands need not compare these entries with similar names.
-    pub(crate) fn mark_checked(&mut self, mut entries: Vec<Identity>) -> Result<(), JobError> {
+    pub(crate) fn mark_spelling_checked(
+        &mut self,
+        mut entries: Vec<Identity>,
+    ) -> Result<(), JobError> {
         entries.retain(|entry| self.progress.unchecked.contains(entry));
-        self.write(Vec::from_iter((!entries.is_empty()).then_some(Record::Checked(Names(entries)))))
+        self.store_and_apply_records(Vec::from_iter(
+            (!entries.is_empty()).then_some(Record::Checked(Names(entries))),
+        ))
     }
 
     /// Copies a state that another command has recorded to those of the nodes that could still be
     /// asked.
-    pub(crate) fn import(&mut self, nodes: Vec<Identity>, state: State) -> Result<(), JobError> {
-        self.write(self.progress.change(nodes, state, is_askable))
+    pub(crate) fn import_node_state(
+        &mut self,
+        nodes: Vec<Identity>,
+        state: State,
+    ) -> Result<(), JobError> {
+        self.store_and_apply_records(self.progress.change(nodes, state, is_askable))
     }
 
     /// Adds nodes to the job. They count as missed until the request is sent to them.
-    pub(crate) fn add(&mut self, nodes: &[Identity]) -> Result<(), JobError> {
-        self.write(self.progress.change(nodes.to_vec(), State::Missed, is_askable))
+    pub(crate) fn add_nodes_as_missed(&mut self, nodes: &[Identity]) -> Result<(), JobError> {
+        self.store_and_apply_records(self.progress.change(
+            nodes.to_vec(),
+            State::Missed,
+            is_askable,
+        ))
     }
 
     /// Sets the nodes that the command is about to ask, and the requests that count as asking them.
-    pub(crate) fn begin(&mut self, nodes: &[Identity], acting: Acting) -> Result<(), JobError> {
+    pub(crate) fn begin_run_on_nodes(
+        &mut self,
+        nodes: &[Identity],
+        acting: Acting,
+    ) -> Result<(), JobError> {
         self.current = nodes.iter().cloned().collect();
         self.acting = acting;
-        self.add(nodes)?;
+        self.add_nodes_as_missed(nodes)?;
         self.update_allowed_failures();
         Ok(())
     }
 
     /// Returns true if the command has not asked all of its nodes.
-    pub(crate) fn has_unasked(&self) -> bool {
-        self.current.iter().any(|node| !self.excludes(node))
+    pub(crate) fn has_nodes_not_yet_sent_to(&self) -> bool {
+        self.current.iter().any(|node| !self.must_skip_node(node))
     }
 
     /// Returns the nodes in a state, except for those that this command has chosen.
-    pub(crate) fn earlier(&self, state: State) -> impl Iterator<Item = &Identity> {
+    pub(crate) fn nodes_outside_this_run_in(
+        &self,
+        state: State,
+    ) -> impl Iterator<Item = &Identity> {
         self.progress.in_state(state).filter(|node| !self.current.contains(*node))
     }
 
     /// Writes the latest results to the stored file, if there is one.
-    pub(crate) fn save(&mut self) -> Result<(), JobError> {
-        self.write(Vec::new())
+    pub(crate) fn save_pending_results(&mut self) -> Result<(), JobError> {
+        self.store_and_apply_records(Vec::new())
     }
 
     /// Writes the latest results, and the time if they have finished the job.
-    pub(crate) fn close(&mut self) -> Result<(), JobError> {
+    pub(crate) fn save_and_mark_if_finished(&mut self) -> Result<(), JobError> {
         let has_finished = self.progress.finished_ms.is_none() && self.progress.is_finished();
-        self.write(has_finished.then(|| Record::FinishedMs(now_ms())).into_iter().collect())
+        self.store_and_apply_records(
+            has_finished.then(|| Record::FinishedMs(now_ms())).into_iter().collect(),
+        )
     }
 
     /// Removes the stored file.
-    pub(crate) fn discard(&mut self) {
+    pub(crate) fn delete_stored_file(&mut self) {
         self.file.take().map(JobFile::remove);
     }
 
     /// Stores records, and then applies them. In this order, the command never acts on a state that
     /// a stored job lacks.
-    fn write(&mut self, records: Vec<Record>) -> Result<(), JobError> {
+    fn store_and_apply_records(&mut self, records: Vec<Record>) -> Result<(), JobError> {
         let nodes = records.iter().filter_map(Record::nodes).flat_map(|(_, nodes)| nodes);
         let new = nodes.filter(|node| self.progress.state(node).is_none()).count();
         if self.progress.len() + new > NODES_MAX {
@@ -378,7 +416,7 @@ pub(crate) fn now_ms() -> u64 {
 }
 
 /// Formats a time, given in milliseconds since 1970, as RFC 3339.
-pub(crate) fn date(at_ms: u64) -> String {
+pub(crate) fn format_rfc3339(at_ms: u64) -> String {
     let at = SystemTime::UNIX_EPOCH + Duration::from_millis(at_ms.min(DATE_MS_MAX));
     humantime::format_rfc3339_seconds(at).to_string()
 }

@@ -94,7 +94,7 @@ pub(crate) struct Outcome {
 /// Returns the exit code and the closing lines of a command.
 pub(crate) fn decide(ending: &Ending<'_>) -> Outcome {
     let exit = match &ending.job {
-        JobUse::Run(run) if run.job.is_named() => exit_with_named_job(run, ending),
+        JobUse::Run(run) if run.job.is_named_by_job_option() => exit_with_named_job(run, ending),
         JobUse::None | JobUse::Exceptions(_) | JobUse::Run(_) => exit_without_named_job(ending),
     };
     Outcome { exit, lines: lines::closing(ending) }
@@ -103,7 +103,7 @@ pub(crate) fn decide(ending: &Ending<'_>) -> Outcome {
 /// Returns the exit code for the whole job. It has the results of this run's nodes too.
 fn exit_with_named_job(job_run: &JobRun<'_>, ending: &Ending<'_>) -> Exit {
     // Nodes are not asked if their region is lost between batches, or their download fails.
-    let is_complete = !job_run.job.has_unasked()
+    let is_complete = !job_run.job.has_nodes_not_yet_sent_to()
         && !ending.options.is_interrupted
         && !ending.lacks_region_or_source();
     match job_run.job.progress().standing() {
@@ -143,7 +143,8 @@ impl Ending<'_> {
         let JobUse::Run(JobRun { job, .. }) = &self.job else { return false };
         let progress = job.progress();
         // A command that was stopped from its start has chosen no nodes.
-        let has_more = job.has_unasked() || (job.has_history() && progress.needs_search());
+        let has_more =
+            job.has_nodes_not_yet_sent_to() || (job.has_earlier_runs() && progress.needs_search());
         (job.excess_failures().is_some() && has_more)
             || (progress.hold.is_some() && !progress.is_finished())
     }
@@ -151,7 +152,7 @@ impl Ending<'_> {
     /// Returns true if the command works on the file of a named job, which needs a person's decision.
     fn continues_troubled_job(&self) -> bool {
         let JobUse::Run(JobRun { job, .. }) = &self.job else { return false };
-        job.has_name() && job.progress().standing() == Standing::Troubled
+        job.has_user_chosen_name() && job.progress().standing() == Standing::Troubled
     }
 
     /// Returns true if a source of nodes is silent, or a region is missing that the user does not accept.
@@ -162,7 +163,7 @@ impl Ending<'_> {
     /// Returns true if the file of `--except` shows nodes that keep the command from succeeding.
     fn inherits_trouble(&self) -> bool {
         let Some(job) = self.job() else { return false };
-        let has = |state| job.earlier(state).next().is_some();
+        let has = |state| job.nodes_outside_this_run_in(state).next().is_some();
         // A playbook may tolerate failures in its own run, but a later run must not hide them.
         let is_playbook = matches!(&self.job, JobUse::Run(job_run) if job_run.run.is_playbook);
         has(State::Silent)
@@ -182,9 +183,9 @@ impl Ending<'_> {
         }
         // The gateways may have forgotten a node that the job of `--except` still waits for.
         let JobUse::Run(JobRun { job, is_strict: true, .. }) = &self.job else { return false };
-        job.is_repeated()
+        job.is_rerun_with_same_selection()
             && [State::Missed, State::Absent]
                 .iter()
-                .any(|state| job.earlier(*state).next().is_some())
+                .any(|state| job.nodes_outside_this_run_in(*state).next().is_some())
     }
 }

@@ -161,8 +161,8 @@ impl DiscoveryArgs {
         client: &mut Client,
         wanted: &Wanted,
     ) -> Result<DiscoveryMethod, CommandError> {
-        if job.is_named() {
-            way.job_run = if job.has_history() { JobRun::Later } else { JobRun::First };
+        if job.is_named_by_job_option() {
+            way.job_run = if job.has_earlier_runs() { JobRun::Later } else { JobRun::First };
         }
         if way.broadcasts(wanted) {
             way.revisit = Box::pin(Revisit::of(job, self.purpose(client, wanted), client)).await?;

@@ -50,10 +50,11 @@ pub(super) fn with_job<E>(
     let client = &*session.client;
     let missed = shortfall.missed.regions_by_node();
     let own = |node: &str| client.gateway_region.as_deref().filter(|_| client.is_local(node));
-    let located = job.store_regions(|node| {
+    let located = job.record_node_regions(|node| {
         client.region(node).or(own(node)).or_else(|| missed.get(node).copied())
     });
-    let save_error = located.and_then(|()| job.close()).err().map(|error| one_line(&error));
+    let save_error =
+        located.and_then(|()| job.save_and_mark_if_finished()).err().map(|error| one_line(&error));
     // The job may have no file yet, because the first attempt to store it has failed.
     let needs_file = run.offer == Offer::Always && job.progress().excludes_any();
     let settings =

@@ -226,7 +226,7 @@ fn end_search(
     console: &mut Console,
 ) -> Result<Exit, CommandError> {
     let mut shortfall = found.reach.shortfall;
-    job.narrow_missed(&mut shortfall.missed);
+    job.remove_skipped_from_missed(&mut shortfall.missed);
     let job = JobUse::Exceptions(job);
     match verdict {
         Some(verdict) => Ok(end::with_result(verdict, &shortfall, job, console)),

@@ -19,7 +19,7 @@ use antiphon_wire::Identity;
 pub(super) use revisit::Revisit;
 pub(super) use search::{add_retried, add_search};
 pub(super) use selection::{selection, selection_of_command};
-pub(super) use sequence::{ChosenNodes, CommandSteps, JobSequence};
+pub(super) use sequence::{ChosenNodes, CommandSpecificSteps, JobRunPlan};
 
 use self::first::FirstJob;
 use super::region;
@@ -102,7 +102,7 @@ async fn open_after(
     first.map_or(Ok(()), |first| first.hand_over(&mut job))?;
     session.dismissed_regions.clone_from(&job.progress().dismissed_regions);
     // A finished job keeps its time, and has no node to dismiss.
-    if job.is_named() && job.progress().is_finished() {
+    if job.is_named_by_job_option() && job.progress().is_finished() {
         session.console.say(
             "Nothing was sent, because this job is already finished. To run the action again, give --job a new name.",
         );
@@ -166,8 +166,8 @@ impl<'a> Exceptions<'a> {
     fn add_lists_to(self, mut job: Job) -> Result<OpenJob, CommandError> {
         let mut entries = OwnEntries::default();
         for Excluded { nodes, silent, own, .. } in self.lists {
-            job.import(silent, State::Silent)?;
-            job.leave_out(nodes, own.names())?;
+            job.import_node_state(silent, State::Silent)?;
+            job.leave_out_listed_nodes(nodes, own.names())?;
             entries.extend(own);
         }
         Ok(OpenJob { job, entries })
@@ -213,13 +213,14 @@ pub(super) fn leave_out(
     absent: &mut Vec<Identity>,
 ) -> Result<LeftOut, CommandError> {
     let job = &open.job;
-    let left_out = [job.take_excluded(nodes), job.take_excluded(absent)].concat();
+    let left_out = [job.take_nodes_to_skip(nodes), job.take_nodes_to_skip(absent)].concat();
     let remaining = [nodes.as_slice(), absent].concat();
     // An entry may also be meant for a node that a named job will ask when it returns.
-    let awaited = job.progress().in_states(State::is_waiting).filter(|_| job.is_named());
+    let awaited =
+        job.progress().in_states(State::is_waiting).filter(|_| job.is_named_by_job_option());
     let askable: Vec<_> = remaining.iter().chain(awaited).cloned().collect();
     let unmatched = check_entries(open, &left_out, &askable)?;
-    let has_history = open.job.has_history();
+    let has_history = open.job.has_earlier_runs();
     Ok(LeftOut { nodes: left_out, remaining: remaining.len(), unmatched, has_history })
 }
 
@@ -230,7 +231,7 @@ fn check_entries(
     left_out: &[Identity],
     askable: &[Identity],
 ) -> Result<String, CommandError> {
-    job.mark_checked(left_out.to_vec())?;
+    job.mark_spelling_checked(left_out.to_vec())?;
     let slips = near_matches(&job.progress().unchecked, askable);
     let unmatched = match entries.check(left_out, askable) {
         Ok(unmatched) => some_nodes(unmatched, UNMATCHED_NAMED),
@@ -238,7 +239,7 @@ fn check_entries(
             // The error offers to remove the entry from its list, so the job must not insist on it.
             let mut reported = entries.names();
             reported.retain(|entry| slips.contains_key(entry));
-            job.mark_checked(reported)?;
+            job.mark_spelling_checked(reported)?;
             return Err(DiscoveryError::from(error).into());
         }
     };
@@ -303,19 +304,20 @@ pub(super) async fn begin(
     client: &mut Client,
 ) -> Result<(), CommandError> {
     // A command without a name may end before it needs the gateways, so it does not wait for them here.
-    let has_local = job.is_named() && nodes.iter().any(|node| client.is_local(node.as_str()));
+    let has_local =
+        job.is_named_by_job_option() && nodes.iter().any(|node| client.is_local(node.as_str()));
     let mut own = if has_local { region::of_gateways(client).await } else { None };
     // If no later search learns the name, the job's regions must still not omit these nodes.
     if has_local && job.progress().scope.is_empty() && !job.progress().is_blind {
         own.get_or_insert_with(|| region::LOCAL.to_owned());
     }
     let regions = nodes.iter().filter_map(|node| client.region(node.as_str()));
-    job.cover(regions.chain(own.as_deref()).collect())?;
-    job.begin(nodes, acting)?;
+    job.record_regions_reached(regions.chain(own.as_deref()).collect())?;
+    job.begin_run_on_nodes(nodes, acting)?;
     // If the command is killed, no later one learns the regions of the nodes that are done by then.
-    if job.is_named() {
+    if job.is_named_by_job_option() {
         let own = |node: &str| own.as_deref().filter(|_| client.is_local(node));
-        job.store_regions(|node| client.region(node).or(own(node)))?;
+        job.record_node_regions(|node| client.region(node).or(own(node)))?;
     }
     Ok(())
 }

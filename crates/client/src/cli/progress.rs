@@ -37,7 +37,7 @@ pub(super) async fn call_with_bar_on(
     })
     .await;
     // The last state of the bar stays on the screen, unless the closing lines of a job replace it.
-    if client.job.is_named() {
+    if client.job.is_named_by_job_option() {
         bar.finish_and_clear();
     } else {
         bar.abandon();

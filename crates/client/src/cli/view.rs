@@ -158,7 +158,8 @@ impl View {
         let own_region = own_region.as_deref().unwrap_or(region::LOCAL);
         let groups = fleet.census(&self.conditions, own_region, client).group(&self.columns);
         let shortfall = &fleet.found.reach.shortfall;
-        let closings = usize::from(shortfall.lacks_nodes()) + usize::from(client.job.is_named());
+        let closings =
+            usize::from(shortfall.lacks_nodes()) + usize::from(client.job.is_named_by_job_option());
         let taken = SURROUNDING_LINES + closings * CLOSING_LINES;
         let space = client.terminal.map(|Terminal { columns, lines }| Space {
             columns,
@@ -190,7 +191,10 @@ pub(super) fn verdict(gathered: &Gathered, console: &mut Console) -> Verdict {
 /// first and may have scrolled away. The closing lines of a named job count them already.
 pub(super) fn mention_failures(fleet: &Fleet<'_>, session: &mut Session<'_>) {
     let failed = fleet.failed();
-    if !failed.is_empty() && session.console.progress && !session.client.job.is_named() {
+    if !failed.is_empty()
+        && session.console.progress
+        && !session.client.job.is_named_by_job_option()
+    {
         let count = human::count(failed.len() as u64, "node");
         let names = some_nodes(failed, FAILED_NAMED);
         session.last_line = Some(format!("warning: {count} failed: {names}"));

@@ -373,7 +373,7 @@ impl Exchange<'_> {
 
     /// Adds the answers so far to the stored file of the job, if there is one.
     pub(crate) fn save_answers(&mut self) -> Result<(), ExchangeError> {
-        Ok(self.client.job.save()?)
+        Ok(self.client.job.save_pending_results()?)
     }
 
     /// Waits for `pause`. Returns false if the user interrupts the command in the meantime.

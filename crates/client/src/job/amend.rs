@@ -10,23 +10,31 @@ use super::{Job, JobError, Reason, Scope, State};
 impl Job {
     /// Lets the next run ask nodes once more, by their names. They must have been asked.
     pub(crate) fn retry(&mut self, nodes: Vec<Identity>) -> Result<(), JobError> {
-        self.write(Vec::from_iter((!nodes.is_empty()).then_some(Record::Retried(Names(nodes)))))
+        self.store_and_apply_records(Vec::from_iter(
+            (!nodes.is_empty()).then_some(Record::Retried(Names(nodes))),
+        ))
     }
 
     /// Lets a held job ask nodes again.
     pub(crate) fn end_hold(&mut self) -> Result<(), JobError> {
-        self.write(Vec::from_iter(self.progress.hold.as_ref().map(|_| Record::HoldEnded)))
+        self.store_and_apply_records(Vec::from_iter(
+            self.progress.hold.as_ref().map(|_| Record::HoldEnded),
+        ))
     }
 
     /// Forgets an interrupted run that can no longer be resumed. Its nodes stay silent.
     pub(crate) fn abandon_run(&mut self, run: String) -> Result<(), JobError> {
-        self.write(vec![Record::RunEnded(run)])
+        self.store_and_apply_records(vec![Record::RunEnded(run)])
     }
 
     /// Lets the job finish without these nodes.
     pub(crate) fn dismiss(&mut self, mut nodes: Vec<Identity>) -> Result<(), JobError> {
         nodes.retain(|node| self.progress.is_open(node));
-        self.write(self.progress.change(nodes, State::LeftOut(Reason::Dismissed), |_| true))
+        self.store_and_apply_records(self.progress.change(
+            nodes,
+            State::LeftOut(Reason::Dismissed),
+            |_| true,
+        ))
     }
 
     /// Returns the nodes of a region that keep the job open.
@@ -42,6 +50,9 @@ impl Job {
             return Ok(());
         }
         let closed = BTreeMap::from([(region.to_owned(), None)]);
-        self.write(vec![Record::RegionDismissed(region.to_owned()), Record::Regions(closed)])
+        self.store_and_apply_records(vec![
+            Record::RegionDismissed(region.to_owned()),
+            Record::Regions(closed),
+        ])
     }
 }

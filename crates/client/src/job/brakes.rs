@@ -27,7 +27,7 @@ impl Job {
         // A node whose result the command fetches counts as its own. Otherwise its success would make room
         // for a new failure.
         let earlier = self.failures() - self.progress.followable(State::Silent);
-        self.brakes.ignored_failures = if self.has_name() { 0 } else { earlier };
+        self.brakes.ignored_failures = if self.has_user_chosen_name() { 0 } else { earlier };
         self.update_allowed_failures();
     }
 
@@ -37,7 +37,7 @@ impl Job {
         self.brakes.allowed_failures = match self.brakes.stop_at {
             None => return,
             Some(Count::Nodes(allowed)) => allowed,
-            Some(share) if self.has_name() => share.of(self.size()),
+            Some(share) if self.has_user_chosen_name() => share.of(self.size()),
             Some(share) => share.of(self.current.len()),
         };
     }

@@ -51,7 +51,7 @@ impl Job {
             given.nodes.retain(|node| !stored.nodes.contains(node));
         }
         // With `--except`, the command may have further filters.
-        if self.has_history() && !self.has_same_selection {
+        if self.has_earlier_runs() && !self.has_same_selection {
             return Ok(all.into_iter().collect());
         }
         if stored.is_none() || !given.nodes.is_empty() {
@@ -59,7 +59,7 @@ impl Job {
             let mut records = self.admit(&given.nodes, waiting);
             records.extend(self.fail_overtaken(&given.nodes));
             records.push(given.record());
-            self.write(records)?;
+            self.store_and_apply_records(records)?;
         }
         // The user may have added nodes by giving the job's file and a list.
         all.extend(self.progress.in_states(State::is_waiting).cloned());
@@ -103,7 +103,7 @@ impl Job {
     fn admit(&self, nodes: &BTreeSet<Identity>, waiting: State) -> Vec<Record> {
         // A job that began with a limit and without a name consists of the nodes that the limit chose.
         let is_cut = self.definition().is_some_and(|stored| stored.selection.limit.is_some());
-        if !self.has_history() || is_cut || self.progress.scope == Scope::Everywhere {
+        if !self.has_earlier_runs() || is_cut || self.progress.scope == Scope::Everywhere {
             return Vec::new();
         }
         let nodes = nodes.iter().cloned().collect();

@@ -13,8 +13,8 @@ use super::record::Record;
 use super::results::Unsaved;
 use super::selection::Relation;
 use super::{
-    Access, Content, Definition, Folder, Inputs, Job, JobError, JobKind, JobName, Selection, date,
-    millis, now_ms,
+    Access, Content, Definition, Folder, Inputs, Job, JobError, JobKind, JobName, Selection,
+    format_rfc3339, millis, now_ms,
 };
 use crate::ddl::changes_nothing;
 use crate::environment::Environment;
@@ -237,7 +237,7 @@ impl Job {
 
     /// Returns the error for a job that has expired.
     fn expired(&self, name: String) -> JobError {
-        let at = date(self.definition().map(Definition::expires_ms).unwrap_or_default());
+        let at = format_rfc3339(self.definition().map(Definition::expires_ms).unwrap_or_default());
         if self.progress.is_finished() {
             JobError::FinishedAndExpired { name, at }
         } else {

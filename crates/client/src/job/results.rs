@@ -112,7 +112,7 @@ impl Job {
         if matches!(self.acting, Acting::Followed(_)) {
             records.push(Record::Started { start: Start::now(), nodes: Names(nodes.to_vec()) });
         }
-        self.write(records)
+        self.store_and_apply_records(records)
     }
 
     /// Notes the reply to a request. `result` is what the reply shows by itself.
@@ -177,7 +177,7 @@ impl Job {
         let nodes = self.current.iter().cloned().collect();
         let mut records = vec![Record::RunBegun(run.to_owned())];
         records.extend(self.progress.change(nodes, State::Silent, is_askable));
-        self.write(records)
+        self.store_and_apply_records(records)
     }
 
     /// Returns true if the silent nodes may be those of this run. Files of 0.5.0 do not name it.
@@ -202,12 +202,13 @@ impl Job {
             results.states.insert(node, state);
         }
         // The hold comes first, so that a crash cannot release the nodes without it.
-        let hold =
-            failed.filter(|_| self.has_name()).map(|failed| Hold { run: run.to_owned(), failed });
+        let hold = failed
+            .filter(|_| self.has_user_chosen_name())
+            .map(|failed| Hold { run: run.to_owned(), failed });
         let mut records = Vec::from_iter(hold.map(Record::Held));
         records.extend(results.records());
         records.push(Record::RunEnded(run.to_owned()));
-        self.write(records)
+        self.store_and_apply_records(records)
     }
 
     /// Stores what the journals of the job's runs show. A finished job keeps its time.
@@ -216,8 +217,10 @@ impl Job {
         if records.is_empty() {
             return Ok(());
         }
-        self.write(records)?;
-        self.write(Vec::from_iter(self.progress.finished_ms.map(Record::FinishedMs)))
+        self.store_and_apply_records(records)?;
+        self.store_and_apply_records(Vec::from_iter(
+            self.progress.finished_ms.map(Record::FinishedMs),
+        ))
     }
 
     pub(super) fn note(&mut self, node: Identity, NodeResult { state, message }: NodeResult) {

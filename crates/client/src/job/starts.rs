@@ -83,7 +83,7 @@ impl Job {
     /// Adds nodes to those that the command is about to ask, in place of disabled ones.
     pub(crate) fn add_substitutes(&mut self, nodes: &[Identity]) -> Result<(), JobError> {
         self.current.extend(nodes.iter().cloned());
-        self.add(nodes)
+        self.add_nodes_as_missed(nodes)
     }
 
     /// Notes that the request with this id starts the work. All others are polls, which change nothing.

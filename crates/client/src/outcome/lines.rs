@@ -7,7 +7,7 @@ use antiphon_wire::Identity;
 
 use super::steps::{Detail, has_results_to_fetch, hold_of, steps, undos};
 use super::{Ending, JobRun, JobUse, Offer};
-use crate::job::{Job, Scope, State, date};
+use crate::job::{Job, Scope, State, format_rfc3339};
 use crate::missed::UNKNOWN_REGION;
 use crate::shortfall::Shortfall;
 use crate::text::some_nodes;
@@ -36,7 +36,7 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
             }));
             lines.extend(silent_nodes(run.job));
             lines.extend(open_nodes(run.job, ending));
-            if run.job.is_named() {
+            if run.job.is_named_by_job_option() {
                 lines.extend(ending.shortfall.missed.lines());
                 lines.extend(standing(run.job, ending));
             } else {
@@ -116,7 +116,7 @@ fn advice_on_regions(ending: &Ending<'_>) -> Option<String> {
 
 /// Names the nodes that stayed silent in earlier commands.
 fn silent_nodes(job: &Job) -> Option<String> {
-    let nodes = names(job.earlier(State::Silent))?;
+    let nodes = names(job.nodes_outside_this_run_in(State::Silent))?;
     Some(format!(
         "warning: check these nodes, which never replied and will not get the request again, because they may have run it: {nodes}"
     ))
@@ -130,26 +130,27 @@ fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
         (State::Passed, "completed only part of the playbook and will not run it again"),
         (State::Running, "started the task but have not reported a result"),
     ] {
-        let Some(nodes) = names(job.earlier(state)) else { continue };
+        let Some(nodes) = names(job.nodes_outside_this_run_in(state)) else { continue };
         lines.push(format!("warning: check these nodes, which {text}: {nodes}"));
         lines.extend(messages(job, state));
     }
-    lines.extend(names(job.earlier(State::Undone)).map(|nodes| {
+    lines.extend(names(job.nodes_outside_this_run_in(State::Undone)).map(|nodes| {
         format!("These nodes have not failed, but the playbook ended early and undid some of their steps: {nodes}")
     }));
     lines.extend(messages(job, State::Undone));
-    let is_shown = job.is_named() || shows_missed_nodes(ending);
+    let is_shown = job.is_named_by_job_option() || shows_missed_nodes(ending);
     let shown: BTreeSet<_> = ending.shortfall.missed.names().filter(|_| is_shown).collect();
     let waiting = |state| job.progress().in_state(state);
     // The result of a first run shows these nodes already.
-    let missed =
-        waiting(State::Missed).filter(|node| job.has_history() && !shown.contains(node.as_str()));
+    let missed = waiting(State::Missed)
+        .filter(|node| job.has_earlier_runs() && !shown.contains(node.as_str()));
     lines.extend(
         names(missed)
             .map(|nodes| format!("The request has not been sent to these nodes yet: {nodes}")),
     );
     lines.extend(messages(job, State::Missed));
-    let absent = waiting(State::Absent).filter(|_| job.has_history() || job.is_named());
+    let absent =
+        waiting(State::Absent).filter(|_| job.has_earlier_runs() || job.is_named_by_job_option());
     lines.extend(names(absent).map(|nodes| {
         format!("These nodes were offline, and will get the request if they match the filter when they return: {nodes}")
     }));
@@ -158,7 +159,7 @@ fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
 
 /// Returns a line for each message of the nodes in a state.
 fn messages(job: &Job, state: State) -> impl Iterator<Item = String> {
-    let groups = job.progress().messages.group(job.earlier(state)).into_iter();
+    let groups = job.progress().messages.group(job.nodes_outside_this_run_in(state)).into_iter();
     let lines = groups.filter_map(|(message, nodes)| {
         let nodes = some_nodes(nodes.into_iter().map(Identity::as_str), NAMED_WITH_MESSAGE);
         Some(format!("  {nodes}: {}", message?))
@@ -179,7 +180,11 @@ fn standing(job: &Job, ending: &Ending<'_>) -> Vec<String> {
     }
     if let Some(at_ms) = job.progress().finished_ms {
         lines.extend(reminders(job));
-        lines.push(format!("Job {name} was finished at {}: {}", date(at_ms), summary.result()));
+        lines.push(format!(
+            "Job {name} was finished at {}: {}",
+            format_rfc3339(at_ms),
+            summary.result()
+        ));
         return lines;
     }
     lines.push(format!("Job {name} is not finished: {done}; left: {}", summary.left()));
@@ -195,7 +200,7 @@ fn purpose_of_details(job: &Job, ending: &Ending<'_>) -> &'static str {
     let progress = job.progress();
     let has_open_region = matches!(&progress.scope, Scope::Regions(open) if !open.is_empty());
     // This does not offer `--allow-missing-regions`, which changes the exit code but finishes no job.
-    if job.is_named() && ending.shortfall.regions_to_allow().is_some() {
+    if job.is_named_by_job_option() && ending.shortfall.regions_to_allow().is_some() {
         "If a region stays unreachable, tell an operator. To see what is left, and how to finish without it"
     } else if progress.count(State::is_waiting) > 0 || has_open_region {
         "To see what is left, and how to finish without it"

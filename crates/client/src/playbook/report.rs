@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::describe::told;
 use super::store::{Begun, Omitted};
 use crate::ddl::changes_nothing;
-use crate::job::date;
+use crate::job::format_rfc3339;
 
 /// The schema of the JSON document.
 const SCHEMA: &str = "antiphon.playbook.v1";
@@ -188,7 +188,7 @@ impl Report {
             playbook: begun.playbook.clone(),
             about,
             caller: begun.setup.caller.clone(),
-            begun: date(begun.at_ms),
+            begun: format_rfc3339(begun.at_ms),
             took_ms: millis(replayed.at),
             state,
             error: outcome.error,

@@ -225,7 +225,7 @@ fn note_results(client: &mut Client, run: &Run<'_>, outcomes: &[Outcome], runnin
         client.job.set_result(outcome.node.as_str(), result);
     }
     // After an error, the results stay in memory. The next start or the end of the command reports it.
-    client.job.save().ok();
+    client.job.save_pending_results().ok();
 }
 
 /// Returns the mask for the inputs that a task marks as sensitive, because nodes may repeat them.

@@ -103,7 +103,7 @@ impl FirstJob {
     /// writes to standard error anyway.
     pub(super) fn drop_note_if_quiet(&mut self, second: &Job, console: &Console) {
         let is_at_terminal = console.progress;
-        let is_unfinished = second.is_named() && !second.progress().is_finished();
+        let is_unfinished = second.is_named_by_job_option() && !second.progress().is_finished();
         if !is_at_terminal && !is_unfinished {
             self.failed.clear();
         }

@@ -22,7 +22,7 @@ pub(super) fn require_lists(OpenJob { job, entries }: &mut OpenJob) -> Result<()
     let is_needed = |list: &&NeededList| {
         !progress.scope.is_empty() || (!list.covers_missed && progress.needs_search())
     };
-    if let Some(list) = lists.iter().find(is_needed).filter(|_| job.is_named()) {
+    if let Some(list) = lists.iter().find(is_needed).filter(|_| job.is_named_by_job_option()) {
         let problem = format!(
             "the job is still looking for nodes, and other columns of {} may exclude them; pass that list again",
             describe(list)
@@ -34,10 +34,10 @@ pub(super) fn require_lists(OpenJob { job, entries }: &mut OpenJob) -> Result<()
             further_host: list.further_host()?,
             path: path_of(list),
             marks: list.nodes().take(MARKS_MAX).cloned().collect(),
-            covers_missed: job.is_named(),
+            covers_missed: job.is_named_by_job_option(),
         })
     }));
-    Ok(job.set_needed_lists(lists)?)
+    Ok(job.record_needed_exclusion_lists(lists)?)
 }
 
 /// Returns true if a list is the needed one, which the user may have corrected or moved.

@@ -11,7 +11,9 @@ use super::{EXCEPT, JOB, warn_of_successor};
 use crate::cli::CommandError;
 use crate::cli::session::Session;
 use crate::client::{Client, ExchangeError};
-use crate::job::{Access, Job, JobError, JobKind, JobName, JobSettings, Work, date, now_ms};
+use crate::job::{
+    Access, Job, JobError, JobKind, JobName, JobSettings, Work, format_rfc3339, now_ms,
+};
 use crate::reach::{Finding, about_routes};
 
 const STRICT: &str = "--strict";
@@ -36,12 +38,12 @@ pub(super) async fn open(
         advice.iter().for_each(|line| session.console.say(line));
     })?;
     greeting(&job, name).iter().for_each(|line| session.console.say(line));
-    if job.has_history() && !job.progress().is_finished() {
+    if job.has_earlier_runs() && !job.progress().is_finished() {
         warn_of_successor(name, settings, session.console);
     }
     let client = &mut *session.client;
     if job.progress().is_blind && (client.is_strict || meets_gateway(work, client).await?) {
-        job.reopen()?;
+        job.reopen_all_regions()?;
     }
     Ok(job)
 }
@@ -49,13 +51,13 @@ pub(super) async fn open(
 fn greeting(job: &Job, name: &JobName) -> Option<String> {
     let definition = job.definition()?;
     if job.kind() == (JobKind::Named { is_new: true }) {
-        let (expiry, account) = (date(definition.expires_ms()), &definition.user.account);
+        let (expiry, account) = (format_rfc3339(definition.expires_ms()), &definition.user.account);
         return Some(format!(
             "Created job {name}, which expires at {expiry}. Rerun it only from the account {account} on this machine, or nodes will repeat the action."
         ));
     }
     let age = human::span(Duration::from_millis(now_ms().saturating_sub(definition.begun_ms)));
-    let (user, begun) = (definition.user.describe(), date(definition.begun_ms));
+    let (user, begun) = (definition.user.describe(), format_rfc3339(definition.begun_ms));
     Some(format!("Continuing job {name}, which {user} started at {begun}, {age} ago"))
 }
 

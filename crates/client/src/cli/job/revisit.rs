@@ -46,11 +46,11 @@ impl Revisit {
         purpose: Purpose<'_>,
         client: &mut Client,
     ) -> Result<Self, ExchangeError> {
-        if !job.is_repeated() || job.progress().counts().missed > PINGED_MAX {
+        if !job.is_rerun_with_same_selection() || job.progress().counts().missed > PINGED_MAX {
             return Ok(Self::default());
         }
         // With --except, the search is not strict, and so does not show which nodes are back.
-        if !job.is_named() {
+        if !job.is_named_by_job_option() {
             return Ok(Self::Fleet { returned: returned(job, purpose, client).await? });
         }
         let intent = purpose.intent(client);

@@ -32,7 +32,7 @@ pub(super) async fn select(
     add_search(job, found.nodes.iter().chain(&*absent), &mut found.reach, session)?;
     if found.nodes.is_empty()
         && absent.is_empty()
-        && (!job.is_named() || discard_if_void(job, &found.reach.shortfall))
+        && (!job.is_named_by_job_option() || discard_if_void(job, &found.reach.shortfall))
     {
         return Err(found.fail(CommandError::NoNodes, session.console));
     }
@@ -49,7 +49,7 @@ pub(in crate::cli) async fn add_retried(
     purpose: Purpose<'_>,
     session: &mut Session<'_>,
 ) -> Result<bool, CommandError> {
-    if !job.is_repeated() {
+    if !job.is_rerun_with_same_selection() {
         return Ok(false);
     }
     let found: BTreeSet<_> = nodes.iter().collect();
@@ -74,7 +74,7 @@ pub(in crate::cli) fn add_search<'a>(
     session: &mut Session<'_>,
 ) -> Result<(), CommandError> {
     report_lack_of_lists(job, reach, session);
-    job.add_search(&Search {
+    job.record_search_result(&Search {
         nodes: nodes.map(|node| (node, session.client.region(node.as_str()))).collect(),
         missed: &reach.shortfall.missed,
         has_conditions: reach.has_conditions,
@@ -88,7 +88,7 @@ pub(in crate::cli) fn add_search<'a>(
             "These nodes do not match the filter, so the job leaves them out. Check any that were rebuilt, because they may lack their facts: {}",
             some_nodes(unmatched.iter().map(Identity::as_str), NAMED)
         ));
-        if let Some(path) = job.path().filter(|_| job.is_named()) {
+        if let Some(path) = job.path().filter(|_| job.is_named_by_job_option()) {
             let file = path.to_string_lossy();
             session.console.say(&format!(
                 "  If one of them matches later, send it the request by replacing --job with: --except {} -I NODE",
@@ -96,14 +96,14 @@ pub(in crate::cli) fn add_search<'a>(
             ));
         }
     }
-    job.narrow_missed(&mut reach.shortfall.missed);
+    job.remove_skipped_from_missed(&mut reach.shortfall.missed);
     Ok(())
 }
 
 /// Prints a message if an open region of a named job has no list of its nodes.
 fn report_lack_of_lists(job: &Job, reach: &Reach, session: &mut Session<'_>) {
     let scope = &job.progress().scope;
-    if !job.is_named() || scope.is_empty() {
+    if !job.is_named_by_job_option() || scope.is_empty() {
         return;
     }
     let Some(cause) = reach.shortfall.lack_of_lists(|region| scope.contains(region)) else {
@@ -124,14 +124,15 @@ fn discard_if_void(job: &mut Job, shortfall: &Shortfall) -> bool {
     let progress = job.progress();
     // The entries of the user's lists are in the job even if no search has found them.
     let never_found = progress.unchecked.len() + progress.count(State::has_dropped_out);
-    let has_matched_none = !job.has_history() || progress.len() == never_found;
+    let has_matched_none = !job.has_earlier_runs() || progress.len() == never_found;
     // With --strict, a region without a list stays open, but no node is known there to wait for.
     let lacks_only_lists =
         progress.len() == never_found && !shortfall.has_gap() && progress.scope.lacks_only_lists();
-    let is_void =
-        job.is_named() && has_matched_none && (progress.is_finished() || lacks_only_lists);
+    let is_void = job.is_named_by_job_option()
+        && has_matched_none
+        && (progress.is_finished() || lacks_only_lists);
     if is_void {
-        job.discard();
+        job.delete_stored_file();
     }
     is_void
 }

@@ -23,7 +23,7 @@ use crate::limit::{Limit, Pick};
 use crate::outcome::{Offer, Run};
 
 /// One run of a job, as the command line describes it.
-pub(in crate::cli) struct JobSequence<'a> {
+pub(in crate::cli) struct JobRunPlan<'a> {
     pub(in crate::cli) work: Work,
     pub(in crate::cli) way: DiscoveryMethod,
     pub(in crate::cli) wanted: &'a Wanted,
@@ -49,21 +49,25 @@ pub(in crate::cli) struct ChosenNodes {
 }
 
 /// The steps in which the commands differ, in the order in which [`JobSequence::run`] calls them.
-pub(in crate::cli) trait CommandSteps {
+pub(in crate::cli) trait CommandSpecificSteps {
     /// Adds the results that nodes have produced since the previous run.
-    async fn catch_up(&self, _: &mut Job, _: &mut Session<'_>) -> Result<(), CommandError> {
+    async fn collect_results_since_last_run(
+        &self,
+        _: &mut Job,
+        _: &mut Session<'_>,
+    ) -> Result<(), CommandError> {
         Ok(())
     }
 
     /// Finds the nodes. It is not called if the job is idle: see [`Job::is_idle`].
-    async fn find(
+    async fn find_nodes(
         &self,
         way: DiscoveryMethod,
         session: &mut Session<'_>,
     ) -> Result<ChosenNodes, CommandError>;
 
     /// Prepares the selected nodes, from which a named job then takes as many as its limit allows.
-    async fn prepare(
+    async fn prepare_chosen_nodes(
         &self,
         chosen: &mut ChosenNodes,
         job: &mut Job,
@@ -72,18 +76,18 @@ pub(in crate::cli) trait CommandSteps {
 
     /// Sends the action to the nodes, and prints their results. It is called even if there are no
     /// nodes.
-    async fn act(
+    async fn send_action_and_print_results(
         &self,
         chosen: &mut ChosenNodes,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError>;
 }
 
-impl JobSequence<'_> {
+impl JobRunPlan<'_> {
     /// Runs a command as a part of its job, and returns its exit code.
     pub(in crate::cli) async fn run(
         self,
-        steps: &impl CommandSteps,
+        steps: &impl CommandSpecificSteps,
         session: &mut Session<'_>,
     ) -> Result<Exit, CommandError> {
         let Self {
@@ -108,13 +112,13 @@ impl JobSequence<'_> {
             first.drop_note_if_quiet(&open.job, session.console);
         }
         let warning = first.map(|first| first.warning(&open.job)).unwrap_or_default();
-        Box::pin(steps.catch_up(&mut open.job, session)).await?;
+        Box::pin(steps.collect_results_since_last_run(&mut open.job, session)).await?;
         open.job.set_stop_at(stop_at);
 
         let mut chosen = ChosenNodes::default();
-        if !open.job.is_idle() {
+        if !open.job.can_skip_search() {
             let way = discovery.for_job(way, &open.job, session.client, wanted).await?;
-            chosen = Box::pin(steps.find(way, session)).await?;
+            chosen = Box::pin(steps.find_nodes(way, session)).await?;
             let purpose = discovery.purpose(session.client, wanted);
             select(&mut open, &mut chosen.found, &mut chosen.absent, purpose, session)
                 .await
@@ -124,18 +128,18 @@ impl JobSequence<'_> {
         let pick = batch.pick(session.client.config.limit_random);
         let needs_reserve = limit.is_some() && matches!(acting, Acting::Followed(_));
         let candidates = if needs_reserve { chosen.found.nodes.clone() } else { Vec::new() };
-        if let Some(limit) = limit.filter(|_| !job.is_named()) {
+        if let Some(limit) = limit.filter(|_| !job.is_named_by_job_option()) {
             chosen.found.nodes = limit.apply(chosen.found.nodes, pick);
         }
         // Look for a gap before `prepare`. If a region is lost later, its nodes are already known,
         // and the job records whether each has been asked.
         let has_gap = chosen.found.reach.shortfall.has_gap();
-        Box::pin(steps.prepare(&mut chosen, &mut job, session)).await?;
+        Box::pin(steps.prepare_chosen_nodes(&mut chosen, &mut job, session)).await?;
         let has_gap = has_gap || !chosen.absent.is_empty();
         // Apply the limit of a named job last, so that listed nodes that are offline do not use it
         // up.
         chosen.found.nodes = job.choose(chosen.found.nodes, pick);
-        chosen.keep_in_reserve(candidates, pick);
+        chosen.keep_unchosen_as_reserve(candidates, pick);
 
         begin(&mut job, &chosen.found.nodes, acting, session.client).await?;
         if is_stored && !chosen.found.nodes.is_empty() {
@@ -143,12 +147,15 @@ impl JobSequence<'_> {
         }
         // The client marks each batch as asked in this job before it publishes the batch.
         session.client.job = job;
-        let result = Box::pin(steps.act(&mut chosen, session)).await;
+        let result = Box::pin(steps.send_action_and_print_results(&mut chosen, session)).await;
         let job = std::mem::take(&mut session.client.job);
 
         warning.iter().for_each(|line| session.console.say(line));
-        let offer =
-            if is_harmless { Offer::Never } else { offer(limit, has_gap || job.has_unasked()) };
+        let offer = if is_harmless {
+            Offer::Never
+        } else {
+            when_to_offer_resume_option(limit, has_gap || job.has_nodes_not_yet_sent_to())
+        };
         let run = Run { offer, is_playbook: false };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)
     }
@@ -157,7 +164,7 @@ impl JobSequence<'_> {
 impl ChosenNodes {
     /// Keeps the candidates that were not chosen as the reserve, unless they are offline or not
     /// exported.
-    fn keep_in_reserve(&mut self, mut candidates: Vec<Identity>, pick: Pick) {
+    fn keep_unchosen_as_reserve(&mut self, mut candidates: Vec<Identity>, pick: Pick) {
         if candidates.is_empty() {
             return;
         }
@@ -169,7 +176,7 @@ impl ChosenNodes {
 }
 
 /// Returns when the command prints the option that finishes its job.
-fn offer(limit: Option<Limit>, has_gap: bool) -> Offer {
+fn when_to_offer_resume_option(limit: Option<Limit>, has_gap: bool) -> Offer {
     match limit {
         Some(_) => Offer::Never,
         None if has_gap => Offer::Always,

@@ -71,7 +71,7 @@ impl DismissArgs {
             job.dismiss_region(region)?;
             console.say(&format!("Dismissed region {region} from job {name}"));
         }
-        job.close()?;
+        job.save_and_mark_if_finished()?;
         if !nodes.is_empty() {
             let count = human::count(nodes.len() as u64, "node");
             console.say(&format!("Dismissed {count} from job {name}: {}", some_names(&nodes)));

@@ -8,7 +8,7 @@ use antiphon_wire::Identity;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::job::{Content, JobSummary, Progress, Reason, State, date, now_ms};
+use crate::job::{Content, JobSummary, Progress, Reason, State, format_rfc3339, now_ms};
 
 /// The stored jobs of this user on this machine, the latest first.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -134,11 +134,11 @@ impl ListedJob {
             selection: definition.map(|definition| definition.selection.describe()),
             user: user.map(|user| user.account.clone()),
             sudo_user: user.and_then(|user| user.sudo_user.clone()),
-            begun: definition.map(|definition| date(definition.begun_ms)),
+            begun: definition.map(|definition| format_rfc3339(definition.begun_ms)),
             age_ms: definition.map(|definition| now_ms.saturating_sub(definition.begun_ms)),
-            expires: definition.map(|definition| date(definition.expires_ms())),
+            expires: definition.map(|definition| format_rfc3339(definition.expires_ms())),
             expired: definition.is_some_and(|definition| definition.is_expired(now_ms)),
-            finished_at: progress.finished_ms.map(date),
+            finished_at: progress.finished_ms.map(format_rfc3339),
             runs: progress.runs.iter().cloned().collect(),
             locked_by,
             begun_ms: definition.map(|definition| definition.begun_ms),

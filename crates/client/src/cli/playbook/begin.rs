@@ -204,7 +204,7 @@ impl RunPlaybookArgs {
             own_region: own_region(&self.connect, &prepared, environment)?,
             region_fact: self.region_fact.as_deref(),
         };
-        let is_idle = open.job.is_idle() || finish::has_failing_run(&open.job, environment);
+        let is_idle = open.job.can_skip_search() || finish::has_failing_run(&open.job, environment);
         let found = if is_idle {
             Found::default()
         } else {
@@ -217,7 +217,8 @@ impl RunPlaybookArgs {
         let mut begun =
             prepared.begun(&found, (&self.connect, &self.tasks), session.client, environment)?;
         // A job that only waits has not looked for the regions that a rollout names.
-        let only_waits = is_idle || (job.is_named() && found.fleet.regions.is_empty());
+        let only_waits =
+            is_idle || (job.is_named_by_job_option() && found.fleet.regions.is_empty());
         if !only_waits {
             let planned = outline(&prepared.playbook, &begun.setup, &found)?;
             warn_of_missing_facts(&planned, session.console);
@@ -228,7 +229,7 @@ impl RunPlaybookArgs {
             job::store(&mut job, session.client);
         }
         // Programs and webhooks must not run again for a job that has no node left.
-        let has_left_out_all = job.is_named() || !found.excluded.is_empty();
+        let has_left_out_all = job.is_named_by_job_option() || !found.excluded.is_empty();
         if is_idle || (begun.setup.fleet.regions.is_empty() && has_left_out_all) {
             let report = empty_report(prepared.playbook, &begun, omitted.clone())?;
             let report = Report { job: job.summary(), ..report };
@@ -236,7 +237,7 @@ impl RunPlaybookArgs {
             return finish::conclude(job, Ended { report: &report, omitted, result }, session);
         }
         omitted.job_file = job.path().map(|path| environment.folder.join(path));
-        omitted.is_job_named = job.is_named();
+        omitted.is_job_named = job.is_named_by_job_option();
         finish::reserve(&mut job, &begun, session.client).await?;
         let folder = store.create_with(&begun, &omitted, &prepared.text).inspect_err(|_| {
             job.end_run(&begun.setup.id, None, |_| NodeState::Missed.into()).ok();
@@ -269,12 +270,13 @@ fn end_without_run(
     error: PlaybookError,
     session: &mut Session<'_>,
 ) -> Result<Exit, PlaybookError> {
-    if job.is_named() && matches!(error, PlaybookError::Unreached { .. }) {
+    if job.is_named_by_job_option() && matches!(error, PlaybookError::Unreached { .. }) {
         return finish::conclude_without_run(job, Err(error), session);
     }
     // The node set is wrong. The corrected playbook would be refused under the same name.
-    if job.is_named() && !job.has_history() && error.verdict() == Verdict::Usage {
-        job.discard();
+    if job.is_named_by_job_option() && !job.has_earlier_runs() && error.verdict() == Verdict::Usage
+    {
+        job.delete_stored_file();
     }
     Err(error)
 }

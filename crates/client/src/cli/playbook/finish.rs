@@ -121,7 +121,7 @@ pub(super) fn reopen(
     let Some(path) = &omitted.job_file else { return Ok(Job::default()) };
     let cause = match Job::load(path, Access::Append) {
         Ok(mut job) if job.has_reserved(&begun.setup.id) => {
-            job.begin(&identities(&begun.setup.fleet), Acting::Playbook)?;
+            job.begin_run_on_nodes(&identities(&begun.setup.fleet), Acting::Playbook)?;
             return Ok(if omitted.is_job_named { job.into_named() } else { job });
         }
         Ok(_) => format!("{} now belongs to another job", path.display()),
@@ -175,7 +175,7 @@ pub(super) fn add_results(
 pub(super) fn note_undo(omitted: &Omitted, environment: &Environment) {
     let job = omitted.job_file.as_ref().and_then(|path| Job::load(path, Access::Append).ok());
     if let Some(mut job) = job {
-        review_job(&mut job, environment).and_then(|()| job.close()).ok();
+        review_job(&mut job, environment).and_then(|()| job.save_and_mark_if_finished()).ok();
     }
 }
 

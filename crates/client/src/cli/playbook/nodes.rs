@@ -100,10 +100,10 @@ pub(super) fn used_sets(playbook: &Playbook) -> Vec<(&String, &NodeSet)> {
 /// Returns true if a run that accepts missing regions could begin its job, or change a further node.
 fn can_change_any(job: &Job, found: &[Identity]) -> bool {
     let progress = job.progress();
-    !job.is_named()
+    !job.is_named_by_job_option()
         || progress.scope == Scope::Everywhere
         || progress.retried().next().is_some()
-        || found.iter().any(|node| progress.state(node).is_none() || !job.excludes(node))
+        || found.iter().any(|node| progress.state(node).is_none() || !job.must_skip_node(node))
 }
 
 /// Finds all nodes that the steps of a playbook use.
@@ -114,7 +114,8 @@ pub(super) async fn find_nodes(
     open: &mut OpenJob,
     session: &mut Session<'_>,
 ) -> Result<Found, PlaybookError> {
-    let continues_rollout = open.job.is_repeated() && open.job.progress().asked().next().is_some();
+    let continues_rollout =
+        open.job.is_rerun_with_same_selection() && open.job.progress().asked().next().is_some();
     let mut found = Found { continues_rollout, ..Found::default() };
     for (name, set) in used_sets(playbook) {
         let wrong = |detail: String| PlaybookError::Nodes { set: name.clone(), detail };
@@ -147,7 +148,7 @@ pub(super) async fn find_nodes(
             job::leave_out(open, &mut nodes, &mut silent)?;
             continue;
         }
-        open.job.take_excluded(&mut silent);
+        open.job.take_nodes_to_skip(&mut silent);
         if !silent.is_empty() {
             let names = some_nodes(silent.iter().map(Identity::as_str), NAMED);
             session.console.warn(&format!(
@@ -158,12 +159,14 @@ pub(super) async fn find_nodes(
         if continues_rollout && count < set.at_least {
             count += count_changed(&open.job, &nodes, purpose, session.client).await?;
         }
-        let has_work = nodes.iter().any(|node| !open.job.excludes(node));
-        if count < set.at_least && (has_work || !continues_rollout || !open.job.is_named()) {
+        let has_work = nodes.iter().any(|node| !open.job.must_skip_node(node));
+        if count < set.at_least
+            && (has_work || !continues_rollout || !open.job.is_named_by_job_option())
+        {
             let error = wrong(format!("found {count} nodes, but at_least is {}", set.at_least));
             // The playbook is not wrong if its nodes are only down, so the job waits for them.
             let are_down = continues_rollout || found.shortfall.lacks_nodes() || !silent.is_empty();
-            if open.job.is_named() && are_down {
+            if open.job.is_named_by_job_option() && are_down {
                 session.console.warn(&format!("{error}, so no step runs"));
                 return Ok(found);
             }
@@ -358,7 +361,10 @@ async fn regions_by_fact(
     };
     let regions: BTreeMap<_, _> =
         answers.iter().filter_map(|(node, data)| Some((node.clone(), value(data)?))).collect();
-    match nodes.iter().find(|node| !regions.contains_key(node.as_str()) && !job.excludes(node)) {
+    match nodes
+        .iter()
+        .find(|node| !regions.contains_key(node.as_str()) && !job.must_skip_node(node))
+    {
         Some(node) => Err(format!("{node} has no fact {fact}, which should contain its region")),
         None => Ok(regions),
     }

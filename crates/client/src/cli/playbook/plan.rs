@@ -186,7 +186,7 @@ impl PlanArgs {
             let named = if self.verbose { usize::MAX } else { NAMED };
             console.print(&clean(&(text(&planned, named) + &missing.footer())))?;
         }
-        open.job.narrow_missed(&mut found.shortfall.missed);
+        open.job.remove_skipped_from_missed(&mut found.shortfall.missed);
         Ok(end::with_result(
             Verdict::Good,
             &found.shortfall,

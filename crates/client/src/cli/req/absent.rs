@@ -34,7 +34,7 @@ pub(super) async fn take(
     let has_batches = batches.is_some_and(|batches| batches.size < found.nodes.len());
     // With `--wait`, an offline node would hold its slot until the time limit for a run.
     let has_slots = has_batches && session.client.options.wait;
-    let may_ping = job.is_named() || found.is_listed || has_batches;
+    let may_ping = job.is_named_by_job_option() || found.is_listed || has_batches;
     if found.have_answered || found.nodes.is_empty() || !may_ping {
         return Ok(Vec::new());
     }
@@ -44,7 +44,7 @@ pub(super) async fn take(
         Finding::Unanswered(_) | Finding::Unneeded => None,
     };
     let is_at_risk = |routes: &Judgement| routes.has_obstacle() || job.kind() == JobKind::Continued;
-    let spares_absent = job.is_named()
+    let spares_absent = job.is_named_by_job_option()
         || has_slots
         || (found.is_listed && routes.as_deref().is_some_and(is_at_risk));
     // Batches can only be held back for nodes whose answers have shown their regions.

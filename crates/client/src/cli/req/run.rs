@@ -8,7 +8,7 @@ use antiphon_wire::{Filter, Identity};
 use serde_json::{Map, Value};
 
 use super::super::discovery::{DiscoveryMethod, Found};
-use super::super::job::{ChosenNodes, CommandSteps, JobSequence};
+use super::super::job::{ChosenNodes, CommandSpecificSteps, JobRunPlan};
 use super::super::progress::call_with_bar_on;
 use super::super::{CommandError, Verdict, job};
 use super::print::Report;
@@ -61,8 +61,8 @@ struct RequestSteps<'a> {
     plan: &'a Plan,
 }
 
-impl CommandSteps for RequestSteps<'_> {
-    async fn find(
+impl CommandSpecificSteps for RequestSteps<'_> {
+    async fn find_nodes(
         &self,
         way: DiscoveryMethod,
         session: &mut Session<'_>,
@@ -77,7 +77,7 @@ impl CommandSteps for RequestSteps<'_> {
         Ok(ChosenNodes { found, ..ChosenNodes::default() })
     }
 
-    async fn prepare(
+    async fn prepare_chosen_nodes(
         &self,
         chosen: &mut ChosenNodes,
         job: &mut Job,
@@ -87,7 +87,7 @@ impl CommandSteps for RequestSteps<'_> {
         Ok(())
     }
 
-    async fn act(
+    async fn send_action_and_print_results(
         &self,
         chosen: &mut ChosenNodes,
         session: &mut Session<'_>,
@@ -151,7 +151,7 @@ impl ReqArgs {
             return Ok(found.end(verdict, session.console));
         }
         let way = self.discovery.choose_method_in(&plan.wanted, session)?;
-        let sequence = JobSequence {
+        let sequence = JobRunPlan {
             work: self.work(plan, &way, session.client).await?,
             way,
             wanted: &plan.wanted,
@@ -216,7 +216,7 @@ impl ReqArgs {
         job: &mut Job,
         session: &mut Session<'_>,
     ) -> Result<Vec<Identity>, CommandError> {
-        job.add(&found.nodes)?;
+        job.add_nodes_as_missed(&found.nodes)?;
         if self.reply_to.is_some() || found.nodes.is_empty() {
             return Ok(Vec::new());
         }
@@ -228,8 +228,8 @@ impl ReqArgs {
             return Err(CommandError::Interrupted);
         }
         // An export rule has left out all nodes of a list.
-        if found.nodes.is_empty() && absent.is_empty() && !job.has_history() {
-            job.discard();
+        if found.nodes.is_empty() && absent.is_empty() && !job.has_earlier_runs() {
+            job.delete_stored_file();
             return Err(found.fail(CommandError::NoNodes, session.console));
         }
         Ok(absent)

@@ -165,6 +165,6 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobErro
         };
         job.set_followed_state(node, NodeResult { state, message });
     }
-    job.save()?;
+    job.save_pending_results()?;
     Ok(freed)
 }

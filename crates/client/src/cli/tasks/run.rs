@@ -12,7 +12,7 @@ use clap::Args;
 use serde_json::{Map, Value, json};
 
 use super::super::discovery::DiscoveryMethod;
-use super::super::job::{ChosenNodes, CommandSteps, JobSequence};
+use super::super::job::{ChosenNodes, CommandSpecificSteps, JobRunPlan};
 use super::super::options::seconds;
 use super::super::{
     BatchArgs, CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
@@ -100,12 +100,16 @@ struct TaskSteps<'a> {
     wanted: &'a Wanted,
 }
 
-impl CommandSteps for TaskSteps<'_> {
-    async fn catch_up(&self, job: &mut Job, session: &mut Session<'_>) -> Result<(), CommandError> {
+impl CommandSpecificSteps for TaskSteps<'_> {
+    async fn collect_results_since_last_run(
+        &self,
+        job: &mut Job,
+        session: &mut Session<'_>,
+    ) -> Result<(), CommandError> {
         late::add_results(job, self.run, session).await
     }
 
-    async fn find(
+    async fn find_nodes(
         &self,
         way: DiscoveryMethod,
         session: &mut Session<'_>,
@@ -115,7 +119,7 @@ impl CommandSteps for TaskSteps<'_> {
         Ok(ChosenNodes { found, absent, ..ChosenNodes::default() })
     }
 
-    async fn prepare(
+    async fn prepare_chosen_nodes(
         &self,
         chosen: &mut ChosenNodes,
         _: &mut Job,
@@ -125,7 +129,7 @@ impl CommandSteps for TaskSteps<'_> {
         Ok(())
     }
 
-    async fn act(
+    async fn send_action_and_print_results(
         &self,
         chosen: &mut ChosenNodes,
         session: &mut Session<'_>,
@@ -221,7 +225,7 @@ impl RunArgs {
             },
             has_secrets: !inputs.secret.is_empty(),
         };
-        let sequence = JobSequence {
+        let sequence = JobRunPlan {
             work,
             way,
             wanted: &wanted,

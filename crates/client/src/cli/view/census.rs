@@ -154,7 +154,7 @@ impl Fleet<'_> {
         census: &mut Census<'c>,
     ) {
         let progress = client.job.progress();
-        let has_searched = client.job.has_history() && !self.found.method.is_empty();
+        let has_searched = client.job.has_earlier_runs() && !self.found.method.is_empty();
         for node in progress.in_states(|_| true) {
             if census.has(node.as_str()) {
                 continue;

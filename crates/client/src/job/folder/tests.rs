@@ -24,7 +24,7 @@ fn work(action: &str, input: usize) -> Work {
 fn add(job: &mut Job, nodes: &[Identity]) {
     let nodes = nodes.iter().map(|node| (node, None)).collect();
     let missed = &crate::Missed::default();
-    job.add_search(&Search::plain(nodes, missed, &Coverage::Whole)).unwrap();
+    job.record_search_result(&Search::plain(nodes, missed, &Coverage::Whole)).unwrap();
 }
 
 impl Home {
@@ -47,9 +47,9 @@ impl Home {
         let mut job = Job::unnamed(work);
         let nodes = vec!["n1".parse().unwrap()];
         add(&mut job, &nodes);
-        job.import(nodes, state).unwrap();
+        job.import_node_state(nodes, state).unwrap();
         job.store(&JobSettings::of(&self.environment)).unwrap();
-        job.close().unwrap();
+        job.save_and_mark_if_finished().unwrap();
         let path = job.path().unwrap().to_owned();
         set_age(&path, days);
         path
@@ -143,13 +143,13 @@ mod slow {
 
         let mut job = home.named("large").unwrap();
         add(&mut job, &nodes);
-        job.begin(&nodes, Acting::Action).unwrap();
+        job.begin_run_on_nodes(&nodes, Acting::Action).unwrap();
         for batch in nodes.chunks(1000) {
             job.on_send(&id, batch, Duration::ZERO).unwrap();
             batch.iter().for_each(|node| job.on_reply(&id, node.as_str(), State::Done.into()));
-            job.save().unwrap();
+            job.save_pending_results().unwrap();
         }
-        job.close().unwrap();
+        job.save_and_mark_if_finished().unwrap();
 
         println!("100,000 nodes in 100 batches: {:?}", start.elapsed());
         let names_bytes: usize = nodes.iter().map(|node| node.as_str().len() + 3).sum();

@@ -8,7 +8,7 @@ use antiphon_output::{human, quoted};
 use crate::cli::playbook::holds_nodes;
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::job::{Content, JobError, JobName, Progress, Scope, State, date, now_ms};
+use crate::job::{Content, JobError, JobName, Progress, Scope, State, format_rfc3339, now_ms};
 
 /// The maximum number of regions that get a step of their own, because a hub may have a thousand sites.
 const REGIONS_MAX: usize = 20;
@@ -30,7 +30,7 @@ pub(super) fn check(
         console
             .say(&format!("Job {name} has not ended. To see its nodes: antiphon jobs show {name}"));
         steps.iter().for_each(|step| console.say(&format!("  {step}")));
-        let expiry = date(definition.expires_ms());
+        let expiry = format_rfc3339(definition.expires_ms());
         return stop(format!("may still run its action on further nodes, until {expiry}"));
     }
     // No step ends such a job, and in a fleet without gateways every job is like that.

@@ -40,7 +40,7 @@ impl Unselected {
             some_nodes(nodes.iter().copied(), NAMED)
         )];
         // With its file, the second job notes these nodes, and so never asks one of them twice.
-        let file = second.path().filter(|_| second.is_named());
+        let file = second.path().filter(|_| second.is_named_by_job_option());
         let named: Vec<_> = nodes.into_iter().take(NAMED).collect();
         match (self.command(&named, file), file) {
             (Some(command), _) => lines.extend([

@@ -47,7 +47,7 @@ pub(super) async fn add_results(
             session.console.warn(&format!("task {id} on {nodes}: {}", mask.text(reason)));
             job.note_unreported_task();
         }
-        job.save()?;
+        job.save_pending_results()?;
     }
     Ok(())
 }
