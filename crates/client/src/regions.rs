@@ -17,14 +17,14 @@ const NAMESAKES_MAX: usize = 100;
 
 /// The region from which a reply has come.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Place {
+pub(crate) enum ReplyOrigin {
     /// The reply has passed no gateway.
     Own,
     Other(String),
     Unknown,
 }
 
-impl Place {
+impl ReplyOrigin {
     /// Returns the name of the region, given that of the client's own.
     pub(crate) fn region<'a>(&'a self, own_region: &'a str) -> Option<&'a str> {
         match self {
@@ -43,7 +43,7 @@ pub(crate) struct Regions {
     /// The other nodes.
     local: BTreeSet<String>,
     /// The regions of the names that have answered from several.
-    namesakes: BTreeMap<String, BTreeSet<Place>>,
+    namesakes: BTreeMap<String, BTreeSet<ReplyOrigin>>,
 }
 
 impl Regions {
@@ -51,10 +51,13 @@ impl Regions {
     pub(crate) fn record(&mut self, node: &str, region: Option<String>) {
         let is_same =
             region.as_deref().map_or_else(|| self.is_local(node), |new| self.of(node) == Some(new));
-        if !is_same && let earlier @ (Place::Own | Place::Other(_)) = self.place(node) {
-            let places = self.namesakes.entry(node.to_owned()).or_default();
-            if places.len() < NAMESAKES_MAX {
-                places.extend([earlier, region.clone().map_or(Place::Own, Place::Other)]);
+        if !is_same
+            && let earlier @ (ReplyOrigin::Own | ReplyOrigin::Other(_)) = self.origin_of(node)
+        {
+            let origins = self.namesakes.entry(node.to_owned()).or_default();
+            if origins.len() < NAMESAKES_MAX {
+                origins
+                    .extend([earlier, region.clone().map_or(ReplyOrigin::Own, ReplyOrigin::Other)]);
             }
         }
         match region {
@@ -80,11 +83,11 @@ impl Regions {
     }
 
     /// Returns the origin of a node's latest reply.
-    pub(crate) fn place(&self, node: &str) -> Place {
+    pub(crate) fn origin_of(&self, node: &str) -> ReplyOrigin {
         match self.of(node) {
-            Some(region) => Place::Other(region.to_owned()),
-            None if self.local.contains(node) => Place::Own,
-            None => Place::Unknown,
+            Some(region) => ReplyOrigin::Other(region.to_owned()),
+            None if self.local.contains(node) => ReplyOrigin::Own,
+            None => ReplyOrigin::Unknown,
         }
     }
 
@@ -95,7 +98,7 @@ impl Regions {
     }
 
     /// Returns the regions of a name that has answered from several, and otherwise none.
-    pub(crate) fn namesakes(&self, node: &str) -> impl Iterator<Item = &Place> {
+    pub(crate) fn namesakes(&self, node: &str) -> impl Iterator<Item = &ReplyOrigin> {
         self.namesakes.get(node).into_iter().flatten()
     }
 

@@ -13,7 +13,7 @@ use crate::client::{Exchange, Next, Targets, deadline};
 use crate::discovery::Continue;
 use crate::job::{NodeResult, State};
 use crate::reach::{RouteWatch, SilenceWatch, Survey};
-use crate::regions::Place;
+use crate::regions::ReplyOrigin;
 use crate::request::Ask;
 use crate::results::{Results, RpcReply, Stats, Status};
 use crate::text::clean;
@@ -34,9 +34,9 @@ pub(super) struct Run<'a, 'c> {
     started: Option<Instant>,
     pub(super) results: Results,
     /// The origin of each reply.
-    places: Vec<Place>,
+    origins: Vec<ReplyOrigin>,
     /// The asked nodes that have not replied, among those that share their name. The statistics count names.
-    namesakes: BTreeSet<(String, Place)>,
+    namesakes: BTreeSet<(String, ReplyOrigin)>,
     pub(super) recipients: Recipients,
     /// The names in the current batch from which a reply is missing, unless all recipients are awaited.
     silent: BTreeSet<String>,
@@ -74,7 +74,7 @@ impl<'a, 'c> Run<'a, 'c> {
             ttl,
             started: None,
             results,
-            places: Vec::new(),
+            origins: Vec::new(),
             namesakes: BTreeSet::new(),
             recipients: Recipients::Awaited,
             silent: BTreeSet::new(),
@@ -191,8 +191,8 @@ impl<'a, 'c> Run<'a, 'c> {
         if let Targets::Nodes(nodes) = group {
             let regions = &self.exchange.lend_client().0.regions;
             for node in nodes {
-                let places = regions.namesakes(node.as_str());
-                self.namesakes.extend(places.map(|place| (node.to_string(), place.clone())));
+                let origins = regions.namesakes(node.as_str());
+                self.namesakes.extend(origins.map(|origin| (node.to_string(), origin.clone())));
             }
         }
         while !self.results.stats.is_complete(&mut group)
@@ -208,8 +208,8 @@ impl<'a, 'c> Run<'a, 'c> {
                 Next::Answer { transport, .. } => match transport.reply() {
                     Ok(reply) => {
                         let regions = &self.exchange.lend_client().0.regions;
-                        let place = regions.place(transport.sender().unwrap_or_default());
-                        self.enter(RpcReply::read(&reply), place, progress);
+                        let origin = regions.origin_of(transport.sender().unwrap_or_default());
+                        self.enter(RpcReply::read(&reply), origin, progress);
                     }
                     Err(error) => {
                         let message = INVALID_REPLY.to_owned();
@@ -229,7 +229,12 @@ impl<'a, 'c> Run<'a, 'c> {
         Ok(Continue::Yes)
     }
 
-    fn enter(&mut self, mut reply: RpcReply, place: Place, progress: &mut dyn FnMut(Progress<'_>)) {
+    fn enter(
+        &mut self,
+        mut reply: RpcReply,
+        origin: ReplyOrigin,
+        progress: &mut dyn FnMut(Progress<'_>),
+    ) {
         let Results { stats, replies, .. } = &mut self.results;
         if replies.len() >= stats.discovered.saturating_add(SURPLUS_MAX) {
             let trouble = format!("ignored a reply from {}: too many replies", reply.sender);
@@ -250,15 +255,15 @@ impl<'a, 'c> Run<'a, 'c> {
         self.exchange.note_reply(&reply.sender, result);
         stats.count(&reply);
         if !self.namesakes.is_empty() {
-            self.namesakes.remove(&(reply.sender.clone(), place.clone()));
+            self.namesakes.remove(&(reply.sender.clone(), origin.clone()));
         }
-        let first_place = (reply.sender.clone(), Place::Own);
-        if self.namesakes.range(first_place..).next().is_none_or(|(name, _)| *name != reply.sender)
+        let first_origin = (reply.sender.clone(), ReplyOrigin::Own);
+        if self.namesakes.range(first_origin..).next().is_none_or(|(name, _)| *name != reply.sender)
         {
             self.silent.remove(&reply.sender);
         }
         replies.push(reply);
-        self.places.push(place);
+        self.origins.push(origin);
         progress(Progress::Answer(stats));
     }
 
@@ -269,7 +274,7 @@ impl<'a, 'c> Run<'a, 'c> {
         self.exchange.close().await.ok();
         Gathered {
             results: self.results,
-            places: self.places,
+            origins: self.origins,
             silent_namesakes: self.namesakes,
             is_followed: false,
         }

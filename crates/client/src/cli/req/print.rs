@@ -15,7 +15,7 @@ use crate::cli::{CommandError, Verdict, region};
 use crate::console::Console;
 use crate::ddl::Action;
 use crate::missed::UNKNOWN_REGION;
-use crate::regions::Place;
+use crate::regions::ReplyOrigin;
 use crate::render::{self, Additions, Show};
 use crate::results::{Results, RpcReply};
 use crate::rollout::RESULT;
@@ -71,12 +71,12 @@ impl ReqArgs {
         } else if self.format.is_document() {
             let configured = session.client.own_region.clone();
             // Only replies from the client's own region are worth a question to the gateways.
-            let own_region = if shown.places.contains(&Place::Own) {
+            let own_region = if shown.origins.contains(&ReplyOrigin::Own) {
                 region::name(configured.as_deref(), session.client).await
             } else {
                 String::new()
             };
-            let regions = shown.places.iter().map(|place| place.region(&own_region));
+            let regions = shown.origins.iter().map(|origin| origin.region(&own_region));
             let additions = Additions {
                 regions: regions.map(|region| region.unwrap_or(UNKNOWN_REGION)).collect(),
                 show_if: view.conditions.iter().map(|condition| condition.typed.as_str()).collect(),
@@ -202,12 +202,12 @@ fn note_versions(view: &View, gathered: &Gathered, console: &mut Console) {
 /// Warns of selected nodes whose name a node of another region has too, if that one is not selected.
 fn warn_of_namesakes(all: &Gathered, selected: &Gathered, console: &mut Console) {
     let repeated = &all.results.stats.unexpected;
-    let repeated = |(reply, _): &(&RpcReply, &Place)| repeated.contains_key(&reply.sender);
-    let chosen = selected.replies().filter(repeated).map(|(reply, place)| (&reply.sender, place));
+    let repeated = |(reply, _): &(&RpcReply, &ReplyOrigin)| repeated.contains_key(&reply.sender);
+    let chosen = selected.replies().filter(repeated).map(|(reply, origin)| (&reply.sender, origin));
     let chosen: BTreeSet<_> = chosen.collect();
     let names: BTreeSet<_> = chosen.iter().map(|(name, _)| *name).collect();
-    let others = all.replies().filter(|(reply, place)| {
-        names.contains(&reply.sender) && !chosen.contains(&(&reply.sender, *place))
+    let others = all.replies().filter(|(reply, origin)| {
+        names.contains(&reply.sender) && !chosen.contains(&(&reply.sender, *origin))
     });
     let shared: BTreeSet<_> = others.map(|(reply, _)| reply.sender.as_str()).collect();
     if !shared.is_empty() {

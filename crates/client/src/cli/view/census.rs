@@ -9,7 +9,7 @@ use crate::client::Client;
 use crate::grouping::{Blind, Census, Node, Status};
 use crate::job::{Gap, Reason, Scope, State};
 use crate::missed::{MissedInRegion, UNKNOWN_REGION};
-use crate::regions::Place;
+use crate::regions::ReplyOrigin;
 use crate::render::TaskReply;
 use crate::results::RpcReply;
 use crate::rollout::ResultKind;
@@ -174,7 +174,8 @@ impl Fleet<'_> {
                 Some(State::Running) => Status::Running,
                 // The command has looked for the node, which has not replied.
                 Some(State::Missed)
-                    if has_searched && client.regions.place(node.as_str()) == Place::Unknown =>
+                    if has_searched
+                        && client.regions.origin_of(node.as_str()) == ReplyOrigin::Unknown =>
                 {
                     Status::Missed
                 }
@@ -209,10 +210,11 @@ fn add_replies<'c>(
     own_region: &'c str,
     census: &mut Census<'c>,
 ) {
-    let node = |name: &'c str, place: &'c Place| Node { name, region: place.region(own_region) };
+    let node =
+        |name: &'c str, origin: &'c ReplyOrigin| Node { name, region: origin.region(own_region) };
     let unasked = unasked_senders(gathered);
-    for (reply, place) in gathered.replies() {
-        let node = node(&reply.sender, place);
+    for (reply, origin) in gathered.replies() {
+        let node = node(&reply.sender, origin);
         if !reply.status.is_ok() {
             census.add_other_reply(node, status_of_failure(reply, gathered));
             continue;
@@ -224,8 +226,8 @@ fn add_replies<'c>(
             Match::NotANumber(_) => census.add_other_reply(node, Status::NotComparable),
         }
     }
-    for (name, place) in &gathered.silent_namesakes {
-        census.add(node(name, place), Status::Silent);
+    for (name, origin) in &gathered.silent_namesakes {
+        census.add(node(name, origin), Status::Silent);
     }
 }
 

@@ -24,7 +24,7 @@ const TRANSPORT_DEFAULT: &str = "ssh";
 #[derive(Default)]
 struct Inventory<'v> {
     /// The targets in order: names, aliases and URIs. Each has its place.
-    listed: Vec<(&'v str, Place)>,
+    listed: Vec<(&'v str, TargetPosition)>,
     /// The indices of the group that is being read, from the outermost group on.
     path: Vec<usize>,
     /// The hosts of the targets with a name or settings. `None` if none is known yet.
@@ -35,12 +35,12 @@ struct Inventory<'v> {
 }
 
 /// The place of a target: the indices of the nested groups, and its own index.
-struct Place {
+struct TargetPosition {
     groups: Vec<usize>,
     index: usize,
 }
 
-impl Place {
+impl TargetPosition {
     fn mistake(&self, reason: String) -> Mistake {
         let mistake = Mistake::from(reason).at(self.index).at("targets");
         self.groups.iter().rev().fold(mistake, |mistake, index| mistake.at(index).at("groups"))
@@ -61,9 +61,9 @@ pub(super) fn is_inventory(fields: &Fields) -> bool {
 pub(super) fn hosts(inventory: &Fields) -> Result<Vec<String>, Mistake> {
     let mut found = Inventory::default();
     found.add_group(inventory, &[])?;
-    let host = |(listed, place): &(&str, Place)| {
+    let host = |(listed, position): &(&str, TargetPosition)| {
         if found.groups.contains(listed) {
-            return Err(place.mistake(format!(
+            return Err(position.mistake(format!(
                 "target {listed:?} is the name of a group; OpenBolt does not accept groups as targets: \
                  list the targets of the group instead"
             )));
@@ -72,7 +72,7 @@ pub(super) fn hosts(inventory: &Fields) -> Result<Vec<String>, Mistake> {
         match found.hosts.get(name) {
             Some(Some(host)) => Ok((*host).to_owned()),
             Some(None) => {
-                Err(place.mistake(format!("target {name:?} has no uri, so its host is unknown")))
+                Err(position.mistake(format!("target {name:?} has no uri, so its host is unknown")))
             }
             None => Ok(host_of(name).to_owned()),
         }
@@ -114,7 +114,7 @@ impl<'v> Inventory<'v> {
                     return Err(here(format!("{target} is not a target")));
                 }
             };
-            self.listed.push((listed, Place { groups: self.path.clone(), index }));
+            self.listed.push((listed, TargetPosition { groups: self.path.clone(), index }));
         }
         for (index, inner) in elements("groups")?.iter().enumerate() {
             let inner = inner.as_object().ok_or_else(|| format!("{inner} is not a group").into());

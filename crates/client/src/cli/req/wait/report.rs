@@ -83,7 +83,7 @@ impl ReqArgs {
                 stats.count(&reply);
             }
             gathered.results.replies.push(reply);
-            gathered.places.push(client.regions.place(node.as_str()));
+            gathered.origins.push(client.regions.origin_of(node.as_str()));
         }
         gathered
     }
