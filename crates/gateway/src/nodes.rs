@@ -90,7 +90,7 @@ impl Nodes {
     /// Creates the list of a gateway without monitors, which stays empty.
     pub(crate) fn unused(clock: Clock, config: &Config) -> Self {
         let mut list = NodeList::new(config.gateway.clone(), config.hints.poll, clock.now());
-        list.set_known_for(config.known_for());
+        list.set_offline_node_retention(config.known_for());
         Self {
             clock,
             list: Mutex::new(list),
@@ -122,10 +122,10 @@ impl Nodes {
     /// Changes the list, and wakes the tasks that follow it.
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut NodeList, Now) -> T) -> T {
         let mut list = self.list();
-        let before = list.revision();
+        let before = list.summary_revision();
         let result = change(&mut list, self.clock.now());
-        if list.revision() != before {
-            self.revision.send_replace(list.revision());
+        if list.summary_revision() != before {
+            self.revision.send_replace(list.summary_revision());
         }
         result
     }

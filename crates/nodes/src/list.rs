@@ -133,15 +133,15 @@ impl NodeList {
     }
 
     /// Sets the time for which an absent node is known. It also applies to nodes that have already left.
-    pub fn set_known_for(&mut self, known_for: Duration) {
+    pub fn set_offline_node_retention(&mut self, known_for: Duration) {
         if std::mem::replace(&mut self.known_for, known_for) != known_for {
             self.revision += 1;
         }
     }
 
     /// Handles the shutdown event of a node. The node counts as stopped until that is disproved.
-    pub fn on_shutdown(&mut self, name: &str, now: Now) {
-        let now = self.steady_time(now);
+    pub fn on_node_shutdown(&mut self, name: &str, now: Now) {
+        let now = self.time_corrected_for_clock_jumps(now);
         self.schedule.on_event(now.mono);
         // Accept the event even if the node is no longer connected. A node may end its
         // subscriptions first, and send the event only once its running actions have finished.
@@ -158,8 +158,8 @@ impl NodeList {
     }
 
     /// Handles the startup event of a node, which disproves an earlier shutdown event.
-    pub fn on_startup(&mut self, name: &str, now: Now) {
-        let now = self.steady_time(now);
+    pub fn on_node_startup(&mut self, name: &str, now: Now) {
+        let now = self.time_corrected_for_clock_jumps(now);
         self.schedule.on_event(now.mono);
         if let Some(node) = self.nodes.get_mut(name)
             && node.notice.kind == NoticeKind::Stopped
@@ -171,7 +171,7 @@ impl NodeList {
     }
 
     /// Returns a number that changes whenever [`Self::summary`] may have.
-    pub fn revision(&self) -> u64 {
+    pub fn summary_revision(&self) -> u64 {
         self.revision
     }
 
@@ -181,19 +181,19 @@ impl NodeList {
     }
 
     /// Returns true if this gateway reads some of the servers, and its siblings read all others.
-    pub fn is_shared(&self) -> bool {
+    pub fn shares_polling_with_siblings(&self) -> bool {
         self.cluster.is_shared()
     }
 
     /// Returns true if this gateway reads all servers itself.
-    pub fn reads_all(&self) -> bool {
+    pub fn polls_all_servers(&self) -> bool {
         self.cluster
             .own()
             .is_some_and(|sight| !sight.read.is_empty() && sight.named.is_subset(&sight.read))
     }
 
     /// Returns the number of the cluster's servers that no gateway has read in the last minutes.
-    pub fn unread_servers(&self) -> u64 {
+    pub fn unpolled_server_count(&self) -> u64 {
         self.cluster.neglected() as u64
     }
 
@@ -201,7 +201,7 @@ impl NodeList {
     ///
     /// Once the calendar accepts a jump, the dates that this gateway has noted move by the same
     /// amount. Otherwise, a jump ahead would make offline nodes look as if they had left long ago.
-    fn steady_time(&mut self, now: Now) -> Now {
+    fn time_corrected_for_clock_jumps(&mut self, now: Now) -> Now {
         let before = self.calendar.left_at(now);
         let now = self.calendar.steady(now);
         let Some(before) = before.filter(|before| *before != now) else { return now };
@@ -223,13 +223,13 @@ impl NodeList {
 
     /// Returns the current date in seconds since 1970. After a jump of the clock, this is the
     /// earlier of the two possible times, so that no node is forgotten too soon.
-    fn earliest_secs(&self, now: Now) -> u64 {
+    fn conservative_unix_secs(&self, now: Now) -> u64 {
         self.calendar.clone().steady(now).unix.min(now.unix).as_secs()
     }
 
     /// Moves dates that are more than [`SKEW_MAX`] in the future to the present. They come from a clock
     /// that was ahead, and would otherwise override every later change, because the newer entry wins.
-    fn limit_dates(&mut self, now: Duration) {
+    fn clamp_future_dates(&mut self, now: Duration) {
         let latest = now + SKEW_MAX;
         if self.read_secs > latest.as_secs() {
             self.read_secs = now.as_secs();

@@ -179,7 +179,7 @@ fn a_shutdown_event_counts_as_soon_as_a_reading_confirms_it() {
     let mut list = list_at(now(0));
     read(&mut list, 2, &["a", "b"]);
     for name in ["a", "b", "unknown"] {
-        list.on_shutdown(name, now(3));
+        list.on_node_shutdown(name, now(3));
     }
     assert_eq!(left(&list), []);
     read(&mut list, 4, &["b"]);
@@ -291,7 +291,7 @@ fn clock_that_was_wrong_for_long_leaves_right_dates_and_forgets_no_node() {
         let mut list = list_at(start);
         list.restore(earlier.page(&NodesQuery::default(), now(6)), start);
         read_with_clock(&mut list, 30, wrong(30), &["b", "c"]);
-        list.on_shutdown("b", Now { unix: wrong(31), ..now(31) });
+        list.on_node_shutdown("b", Now { unix: wrong(31), ..now(31) });
         read_with_clock(&mut list, 32, wrong(32), &["c"]);
         read(&mut list, 34, &["c"]);
         let query = NodesQuery::seen_within(Duration::from_secs(3600), at(34));

@@ -45,7 +45,7 @@ async fn the_list_survives_a_restart() {
     found(&nodes, &["a", "crashed", "dismissed", "stopped"]);
     found(&nodes, &["a", "crashed", "stopped"]);
     nodes.change(NodeList::dismiss_absent);
-    nodes.change(|list, now| list.on_shutdown("stopped", now));
+    nodes.change(|list, now| list.on_node_shutdown("stopped", now));
     nodes.save().await;
 
     let again = open(folder.path(), 60);
@@ -180,7 +180,7 @@ async fn changes_of_a_large_list_are_saved_together() {
     let mut versions = std::collections::BTreeSet::new();
 
     for number in 0..15 {
-        nodes.change(|list, now| list.on_shutdown(&format!("n{number}.example.net"), now));
+        nodes.change(|list, now| list.on_node_shutdown(&format!("n{number}.example.net"), now));
         sleep(Duration::from_millis(100)).await;
         versions.insert(saved());
     }

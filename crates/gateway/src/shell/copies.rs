@@ -65,7 +65,8 @@ impl Sources {
         let interval =
             if nodes.lacks_first_copy() { FIRST_DISTANT_INTERVAL } else { DISTANT_INTERVAL };
         // A gateway that reads all servers needs one copy, to learn which nodes left before it started.
-        if self.distant_asked.elapsed() >= interval && !(self.has_copy && nodes.list().reads_all())
+        if self.distant_asked.elapsed() >= interval
+            && !(self.has_copy && nodes.list().polls_all_servers())
         {
             self.distant_asked = Instant::now();
             return Ok(reachable_siblings(&shell.report().await?.core).cloned().collect());

@@ -71,7 +71,7 @@ impl Shell {
         let is_ours = || !delivery.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(MARK));
         if delivery.subject == STARTUP_SUBJECT && is_ours() {
             if let Some(node) = lifecycle_identity(&delivery.payload) {
-                self.nodes.change(|list, now| list.on_startup(node.as_str(), now));
+                self.nodes.change(|list, now| list.on_node_startup(node.as_str(), now));
             }
             self.interest.iter().for_each(InterestOut::on_start);
         } else if delivery.subject == SERVICE_HOST_SUBJECT && is_ours() {
@@ -80,7 +80,7 @@ impl Shell {
             && is_ours()
             && let Some(node) = lifecycle_identity(&delivery.payload)
         {
-            self.nodes.change(|list, now| list.on_shutdown(node.as_str(), now));
+            self.nodes.change(|list, now| list.on_node_shutdown(node.as_str(), now));
             self.drive(Event::NodeStopped { node: IdentityHash::of(node.as_str()) });
         }
     }

@@ -76,7 +76,7 @@ impl Shell {
             self.audit.set_limits(audit.bytes_max, audit.keep);
         }
         self.interest.iter().for_each(|interest| interest.reconfigure(&config));
-        self.nodes.change(|list, _| list.set_known_for(config.known_for()));
+        self.nodes.change(|list, _| list.set_offline_node_retention(config.known_for()));
         self.member.reach = config.reach;
         self.state.troubles.retain_seeds(&config.seeds);
         // The core comes first, because the configuration may change its list of regions.

@@ -112,9 +112,9 @@ impl NodeList {
     /// Takes the entries that are better than ours. Returns true if there were any.
     fn take_page(&mut self, page: NodesView, details: &ListDetails, now: Now) -> bool {
         let before = self.version;
-        let date = self.steady_time(now);
+        let date = self.time_corrected_for_clock_jumps(now);
         if !page.nodes.is_empty() {
-            self.limit_dates(date.unix);
+            self.clamp_future_dates(date.unix);
         }
         for view in &page.nodes {
             let profile = self.intern_profile(profile_in(view, details));

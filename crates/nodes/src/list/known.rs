@@ -106,7 +106,7 @@ impl NodeList {
     }
 
     pub(super) fn oldest_known_secs(&self, now: Now) -> u64 {
-        self.earliest_secs(now).saturating_sub(self.known_for.as_secs())
+        self.conservative_unix_secs(now).saturating_sub(self.known_for.as_secs())
     }
 
     fn known(&self, now: Now) -> impl Iterator<Item = (&str, &Node)> {

@@ -64,8 +64,9 @@ impl NodeList {
     }
 
     fn fitting(&self, query: &NodesQuery, now: Now) -> impl Iterator<Item = (&str, &Node)> {
-        let within =
-            query.absent_within_secs.map(|secs| self.earliest_secs(now).saturating_sub(secs));
+        let within = query
+            .absent_within_secs
+            .map(|secs| self.conservative_unix_secs(now).saturating_sub(secs));
         let mut absent_since_secs = within.unwrap_or(query.absent_since_secs);
         if query.with_known {
             absent_since_secs = absent_since_secs.min(self.oldest_known_secs(now));

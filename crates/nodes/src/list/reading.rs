@@ -56,7 +56,7 @@ impl NodeList {
     /// Begins a reading.
     pub fn begin(&mut self, now: Now) {
         self.reading += 1;
-        self.begun = self.steady_time(now);
+        self.begun = self.time_corrected_for_clock_jumps(now);
         self.omitted = 0;
         self.schedule.on_begun(now.mono);
     }
@@ -106,12 +106,12 @@ impl NodeList {
 
     /// Ends a reading. The nodes that it has not shown on their servers are no longer connected.
     pub fn end(&mut self, reading: Reading, now: Now) {
-        let date = self.steady_time(now);
+        let date = self.time_corrected_for_clock_jumps(now);
         self.schedule.on_read(&reading, now.mono);
         let Reading { servers, collectives, has_bridges, failure, cost: _ } = reading;
         let read: BTreeSet<String> = servers.iter().map(|server| server.id.clone()).collect();
         self.unexplained = 0;
-        self.limit_dates(date.unix);
+        self.clamp_future_dates(date.unix);
         for node in self.nodes.values_mut().filter(|node| read.contains(&node.profile.server_id)) {
             let before = (node.state, node.twice.is_lasting());
             if node.reading != self.reading && !node.is_seen_to_be_absent() {

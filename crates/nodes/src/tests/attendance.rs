@@ -50,7 +50,7 @@ fn node_that_has_gained_the_agent_or_runs_it_as_a_service_is_a_doubt() {
 #[test]
 fn node_that_has_announced_its_stop_must_have_unsubscribed() {
     let mut list = list();
-    list.on_shutdown("db", now(1));
+    list.on_node_shutdown("db", now(1));
     assert_eq!(confirm(&list, None, &[&[1]]), Some(1));
     assert_eq!(confirm(&list, None, &[&[1, 2]]), None);
 }

@@ -54,11 +54,11 @@ fn absent_node_is_known_for_the_declared_time() {
     let mut list = list_with_absent_nodes();
     read(&mut list, 3 * DAY, &["web.example.net"]);
     assert_eq!(missed(&list, 3 * DAY).len(), 0);
-    let revision = list.revision();
+    let revision = list.summary_revision();
 
-    list.set_known_for(KNOWN_FOR_DEFAULT * 7);
+    list.set_offline_node_retention(KNOWN_FOR_DEFAULT * 7);
 
-    assert_ne!(list.revision(), revision, "the driver must fetch the summary again");
+    assert_ne!(list.summary_revision(), revision, "the driver must fetch the summary again");
     assert_eq!(list.summary(now(3 * DAY)).unwrap().vanished, 2);
     assert_eq!([7 * DAY, 7 * DAY + 5].map(|minute| missed(&list, minute).len()), [2, 0]);
 }
@@ -66,7 +66,7 @@ fn absent_node_is_known_for_the_declared_time() {
 #[test]
 fn operators_see_the_nodes_that_are_still_known() {
     let mut list = list_with_absent_nodes();
-    list.set_known_for(KNOWN_FOR_DEFAULT * 7);
+    list.set_offline_node_retention(KNOWN_FOR_DEFAULT * 7);
 
     for (with_known, count) in [(false, 1), (true, 3)] {
         let of_today = NodesQuery::seen_within(KNOWN_FOR_DEFAULT, at(3 * DAY));

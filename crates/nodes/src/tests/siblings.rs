@@ -193,7 +193,9 @@ fn readings_of_own_servers_make_one_list() {
     let known = |agent| summary.tally(&scope(agent)).unwrap().known.nodes;
     assert_eq!([known(None), known(Some("only_b")), known(Some("other"))], [3, 1, 0]);
     assert_eq!(summary.tally(&Scope { collective: "db".parse().unwrap(), agent: None }), None);
-    assert!(region.agreed(|list, _| list.is_shared() && list.counts().is_some()));
+    assert!(
+        region.agreed(|list, _| list.shares_polling_with_siblings() && list.counts().is_some())
+    );
     region.assert_rest();
 }
 
@@ -337,18 +339,18 @@ fn gateway_that_was_cut_off_does_not_spread_its_view() {
 fn announced_stop_counts_until_it_is_disproved() {
     let mut region = cluster();
     for name in ["a", "b", "c", "unknown"] {
-        region.agreed(|list, now| list.on_shutdown(name, now));
+        region.agreed(|list, now| list.on_node_shutdown(name, now));
     }
     assert_eq!(region.absent().stopped, ["a", "b", "c"]);
 
-    region.agreed(|list, now| list.on_startup("a", now));
+    region.agreed(|list, now| list.on_node_startup("a", now));
     assert_eq!(region.absent().stopped, ["b", "c"]);
 
     region.machines[1].nodes.clear();
     region.run(35);
     assert_eq!(region.absent().stopped, ["b"], "the event about c was false");
 
-    region.agreed(|list, now| list.on_startup("b", now));
+    region.agreed(|list, now| list.on_node_startup("b", now));
     region.run(2);
     region.connect("b", 0);
     region.run(2);
@@ -359,7 +361,7 @@ fn announced_stop_counts_until_it_is_disproved() {
 fn stop_that_only_siblings_heard_is_still_announced() {
     let mut region = cluster();
     let file = region.stop(0);
-    region.agreed(|list, now| list.on_shutdown("a", now));
+    region.agreed(|list, now| list.on_node_shutdown("a", now));
     region.machines[0].nodes.clear();
     region.run(60);
 

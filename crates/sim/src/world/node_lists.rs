@@ -87,7 +87,7 @@ impl World {
         }
         self.watch.stop_announced(node);
         for slot in self.listeners(&region, node) {
-            self.change_nodes(slot, |list, now| list.on_shutdown(node.as_str(), now));
+            self.change_nodes(slot, |list, now| list.on_node_shutdown(node.as_str(), now));
             let event = Event::NodeStopped { node: IdentityHash::of(node.as_str()) };
             self.schedule(slot, Duration::ZERO, event);
         }
@@ -97,7 +97,7 @@ impl World {
         let event = format!("{{\"data\":{{\"identity\":\"{node}\"}}}}");
         self.publish(region, STARTUP_SUBJECT, &Bytes::from(event));
         for slot in self.listeners(region, node) {
-            self.change_nodes(slot, |list, now| list.on_startup(node.as_str(), now));
+            self.change_nodes(slot, |list, now| list.on_node_startup(node.as_str(), now));
         }
     }
 
@@ -266,7 +266,7 @@ impl World {
         else {
             return;
         };
-        if std::mem::replace(revision, list.revision()) == list.revision() {
+        if std::mem::replace(revision, list.summary_revision()) == list.summary_revision() {
             return;
         }
         let summary = list.summary(clocks);

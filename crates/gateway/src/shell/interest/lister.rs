@@ -38,7 +38,7 @@ impl Lister {
 
     /// Returns the number of servers that no gateway reads, if this one leaves some to its siblings.
     pub(super) fn unread_servers(&self) -> Option<u64> {
-        self.has_share().then(|| self.nodes.list().unread_servers())
+        self.has_share().then(|| self.nodes.list().unpolled_server_count())
     }
 
     /// Makes one reading at a time, until the shell has ended. `on_duty` gets the poll interval with each
@@ -140,7 +140,8 @@ impl Lister {
 
     /// Returns true if this gateway is meant to read only some servers of the cluster.
     fn has_share(&self) -> bool {
-        self.has_local_share.load(Ordering::Relaxed) || self.nodes.list().is_shared()
+        self.has_local_share.load(Ordering::Relaxed)
+            || self.nodes.list().shares_polling_with_siblings()
     }
 
     async fn for_core(&self, mut found: FoundSubscriptions, coverage: Coverage) -> InterestRead {
