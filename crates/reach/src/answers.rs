@@ -7,7 +7,7 @@ use antiphon_wire::reach::{
     Attendance, Count, Delivery, Nodes, ReachAnswer, RegionReport, Sibling, Tally, Unasked,
 };
 
-use crate::known::ListSource;
+use crate::known::NodeListSource;
 
 /// Limit on the gateways whose answers are kept. Further ones are ignored.
 const GATEWAYS_MAX: usize = 32;
@@ -45,7 +45,7 @@ pub(crate) struct Region<'a> {
     pub(crate) name: &'a str,
     pub(crate) report: RegionReport,
     /// The tallies in all reports.
-    pub(crate) tallies: Vec<(ListSource, Tally)>,
+    pub(crate) tallies: Vec<(NodeListSource, Tally)>,
     /// The client's wall clock when the report arrived.
     pub(crate) unix: u64,
     /// True if its nodes hear the client directly, and only gateways that observe have reported on it.
@@ -57,7 +57,7 @@ impl Region<'_> {
         let is_early = uses_early && report.tallies.is_empty();
         for (gateway, tally) in if is_early { &report.early_tallies } else { &report.tallies } {
             self.tallies
-                .push((ListSource { via: via.to_owned(), gateway: gateway.clone() }, *tally));
+                .push((NodeListSource { via: via.to_owned(), gateway: gateway.clone() }, *tally));
         }
         if self.report.lost_sibling.is_none() {
             self.report.lost_sibling.clone_from(&report.lost_sibling);

@@ -16,11 +16,11 @@ use antiphon_wire::RequestId;
 use antiphon_wire::reach::{Answer, Question, ReachQuestion, Scope, SenderHash};
 
 use self::attempt::{Attempt, DOUBT_WAIT, FIRST_ANSWER_WAIT, LEAD, OVERTIME_MAX};
-use self::early_end::EarlyEnd;
+use self::early_end::EarlyEndState;
 use crate::answers::Received;
 use crate::arrivals::Arrivals;
 use crate::judge::ClientObservations;
-use crate::known::{ExpectedNodes, KnownNodes};
+use crate::known::{ExpectedRepliers, KnownNodes};
 use crate::{
     Arrival, Asker, Audience, Dialogue, Finding, Gateways, Judgement, Origin, Sent, Silence, Step,
     Thoroughness, WINDOW,
@@ -53,7 +53,7 @@ pub struct Inquiry {
     attempt: Attempt,
     /// The comparison with the regions' lists, if the request is a search.
     known: Option<KnownNodes>,
-    early_end: EarlyEnd,
+    early_end: EarlyEndState,
 }
 
 impl Inquiry {
@@ -77,14 +77,14 @@ impl Inquiry {
             attempt: Attempt::new(&asker, sent, now),
             asker,
             known: None,
-            early_end: EarlyEnd::Off,
+            early_end: EarlyEndState::Off,
         }
     }
 
     /// Returns the inquiry, which now also compares the replies with the known nodes in a scope.
     pub(crate) fn comparing(mut self, scope: Scope, thoroughness: Thoroughness) -> Self {
         let is_filtered = self.observed.audience == Audience::Selected;
-        let expected = if is_filtered { ExpectedNodes::Matching } else { ExpectedNodes::All };
+        let expected = if is_filtered { ExpectedRepliers::Matching } else { ExpectedRepliers::All };
         self.known = Some(KnownNodes::new(scope, expected, thoroughness));
         self.observed.is_strict = thoroughness == Thoroughness::Strict;
         self
@@ -94,7 +94,7 @@ impl Inquiry {
     /// Nodes behind a Federation Broker are in no list.
     pub(crate) fn allow_early_end(&mut self) {
         if self.observed.audience != Audience::Selected && !self.observed.is_federated {
-            self.early_end = EarlyEnd::Possible;
+            self.early_end = EarlyEndState::Possible;
             self.attempt.answers.uses_early_tallies = true;
         }
     }
@@ -115,7 +115,7 @@ impl Inquiry {
         self.overdue.clear();
         self.attempt = Attempt::new(&self.asker, sent, now);
         self.has_tested_for_wildcard = false;
-        self.known.iter_mut().for_each(KnownNodes::on_repetition);
+        self.known.iter_mut().for_each(KnownNodes::on_discovery_repeated);
     }
 
     /// Continues with a repetition of the request, for which no earlier reply counts.
@@ -186,7 +186,7 @@ impl Inquiry {
         let sender = SenderHash::of(sender);
         if let Some(known) = &mut self.known
             && known.on_reply(sender, origin.map(|origin| origin.region.as_str()), at)
-            && self.early_end.on_new_node()
+            && self.early_end.count_down_expected_replies()
         {
             self.attempt.review_at = at;
         }
@@ -205,7 +205,7 @@ impl Inquiry {
         if self.is_unneeded {
             return Finding::Unneeded;
         }
-        if self.early_end != EarlyEnd::Proven {
+        if self.early_end != EarlyEndState::Proven {
             self.give_up_early_end();
         }
         let as_of = self.attempt.answers.as_of();
@@ -223,7 +223,7 @@ impl Inquiry {
         if self.attempt.is_interrupted {
             judgement.add_interruption();
         } else if !self.attempt.is_final(as_of)
-            && self.early_end != EarlyEnd::Proven
+            && self.early_end != EarlyEndState::Proven
             && !judgement.has_mute_gateway()
         {
             judgement.add_unknown("the gateways have stopped answering");
@@ -246,8 +246,8 @@ impl Inquiry {
             }
             return if now < end { Step::WaitUntil(end) } else { Step::End };
         }
-        let early = self.review_early_end(now);
-        if self.early_end == EarlyEnd::Proven {
+        let early = self.advance_early_end(now);
+        if self.early_end == EarlyEndState::Proven {
             return Step::End;
         }
         let judgement = self.judge();
@@ -268,10 +268,11 @@ impl Inquiry {
         let awaits_replies = attempt.awaits_replies(judgement, &self.observed.arrivals, now);
         let awaited = if awaits_replies { judgement.awaited_regions() } else { BTreeSet::new() };
         let list_reports = judgement.list_reports();
-        known.fetch_names(&list_reports, &awaited, attempt.patience(), now);
-        let awaits_tally = known.awaits_tally(&list_reports) && now < attempt.end() + TALLY_WAIT;
+        known.start_fetching_missing_names(&list_reports, &awaited, attempt.patience(), now);
+        let awaits_tally =
+            known.awaits_node_list_tally(&list_reports) && now < attempt.end() + TALLY_WAIT;
         let poll = awaits_tally.then(|| attempt.next_poll(attempt.end()));
-        match known.next_question().into_iter().chain(poll).min() {
+        match known.next_names_question_at().into_iter().chain(poll).min() {
             Some(due) if due <= now => Step::Ask,
             Some(due) => Step::WaitUntil(due),
             None => {
@@ -326,7 +327,7 @@ impl Inquiry {
         self.observed.mute_gateway = mute.map(|sibling| sibling.gateway.clone());
         let judgement = Judgement::new(answers, &self.observed, sent.messages);
         if let Some(known) = &mut self.known {
-            known.update(&judgement.list_reports());
+            known.store_tallies(&judgement.list_reports());
         }
         judgement
     }
@@ -355,7 +356,10 @@ impl Dialogue for Inquiry {
 
     fn question(&mut self, now: Duration) -> Question {
         let attempt = &mut self.attempt;
-        let for_names = self.known.as_mut().and_then(|known| known.question(&attempt.sent.id, now));
+        let for_names = self
+            .known
+            .as_mut()
+            .and_then(|known| known.take_due_names_question(&attempt.sent.id, now));
         if let Some(question) = for_names {
             return Question::Names(question);
         }
@@ -391,7 +395,7 @@ impl Dialogue for Inquiry {
             }
             Answer::Names(answer) => {
                 let Some(known) = &mut self.known else { return };
-                known.on_names(answer, arrival.at);
+                known.on_names_answer(answer, arrival.at);
             }
         }
         attempt.review_at = arrival.at;

@@ -13,7 +13,7 @@ use antiphon_wire::reach::{Delivery, ObstacleKind, RegionReport, Unasked};
 use crate::answers::Answers;
 use crate::doubt::{Cause, Doubt, Remedy};
 use crate::judge::{ClientObservations, RegionEvidence, delivery, nodes, replies};
-use crate::known::{KnownNodes, ListComparison, ListReport};
+use crate::known::{KnownNodes, NodeListComparison, NodeListReport};
 use crate::{INTERRUPTED, Missing, MissingRegion};
 
 /// The reason why gateways that are cut off cannot know which regions are missing.
@@ -59,8 +59,8 @@ struct Row {
     /// A name under which a ping gets only to this region.
     federation: Option<Cluster>,
     /// The gateways' reports on its node list, if the request has to reach it.
-    list_report: Option<ListReport>,
-    comparison: ListComparison,
+    list_report: Option<NodeListReport>,
+    comparison: NodeListComparison,
 }
 
 /// The reason why a request has to get to a region, or does not.
@@ -190,7 +190,7 @@ impl Judgement {
     pub(crate) fn compare_with(&mut self, known: &KnownNodes) {
         for (name, row) in &mut self.rows {
             let Some(list_report) = &row.list_report else { continue };
-            row.comparison = known.compare(name, list_report);
+            row.comparison = known.compare_replies_with_lists(name, list_report);
             // A list shows which nodes have the agent, so a further ping would add nothing.
             row.is_silent &= row.comparison.is_unlisted;
             if let Some(gateway) = row.comparison.dead_sibling.clone() {
@@ -255,7 +255,7 @@ impl Row {
         if row.is_observed && !evidence.observed.is_strict {
             row.role = Role::Informative;
             row.list_report =
-                Some(ListReport { failed_sibling: None, ..nodes::list_report(evidence) });
+                Some(NodeListReport { failed_sibling: None, ..nodes::list_report(evidence) });
             return row;
         }
         let doubts = evidence.doubts();

@@ -40,7 +40,7 @@ use crate::{Judgement, Step};
 
 /// The state of the attempt to end early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum EarlyEnd {
+pub(super) enum EarlyEndState {
     /// The inquiry waits for its timeout.
     Off,
     /// The gateways' answers are not complete yet, or names are on their way.
@@ -61,13 +61,13 @@ enum AttendanceComparison {
     Equal,
 }
 
-impl EarlyEnd {
+impl EarlyEndState {
     pub(super) fn wants_attendance(self) -> bool {
         self != Self::Off
     }
 
     /// Notes the first reply of a node. Returns true if no further one is expected.
-    pub(super) fn on_new_node(&mut self) -> bool {
+    pub(super) fn count_down_expected_replies(&mut self) -> bool {
         let Self::Lacks(nodes) = self else { return false };
         *nodes = nodes.saturating_sub(1);
         *nodes == 0
@@ -76,26 +76,26 @@ impl EarlyEnd {
 
 impl Inquiry {
     /// Returns the next step of the attempt to end early, or [`Step::End`] if it needs none.
-    pub(super) fn review_early_end(&mut self, now: Duration) -> Step {
-        if self.early_end == EarlyEnd::Off {
+    pub(super) fn advance_early_end(&mut self, now: Duration) -> Step {
+        if self.early_end == EarlyEndState::Off {
             return Step::End;
         }
         let judgement = self.judge();
         let is_in_time = self.attempt.silence.is_none() && !self.attempt.is_final(Some(now));
         let comparison = match &self.known {
-            Some(known) if is_in_time => self.compare_attendance(known, &judgement),
+            Some(known) if is_in_time => self.compare_replies_with_attendance(known, &judgement),
             Some(_) | None => AttendanceComparison::Impossible,
         };
-        self.early_end = EarlyEnd::Possible;
+        self.early_end = EarlyEndState::Possible;
         let mut next_question = None;
         match comparison {
             AttendanceComparison::Impossible => self.give_up_early_end(),
             AttendanceComparison::Awaited => next_question = Some(self.attempt.next_quick_poll()),
             AttendanceComparison::Unreported => {}
-            AttendanceComparison::Lacks(nodes) => self.early_end = EarlyEnd::Lacks(nodes),
+            AttendanceComparison::Lacks(nodes) => self.early_end = EarlyEndState::Lacks(nodes),
             AttendanceComparison::Equal => {
-                self.complete_early_end(now);
-                next_question = self.known.as_ref().and_then(KnownNodes::next_question);
+                self.end_early_once_names_are_fetched(now);
+                next_question = self.known.as_ref().and_then(KnownNodes::next_names_question_at);
             }
         }
         next_question
@@ -105,23 +105,25 @@ impl Inquiry {
     /// Gives up the attempt. The early tallies and names are forgotten, because regions may change
     /// or fail before the timeout.
     pub(super) fn give_up_early_end(&mut self) {
-        if std::mem::replace(&mut self.early_end, EarlyEnd::Off) != EarlyEnd::Off {
+        if std::mem::replace(&mut self.early_end, EarlyEndState::Off) != EarlyEndState::Off {
             self.attempt.answers.uses_early_tallies = false;
-            self.known.iter_mut().for_each(KnownNodes::forget_lists);
+            self.known.iter_mut().for_each(KnownNodes::forget_names_and_remote_tallies);
         }
     }
 
-    fn compare_attendance(
+    fn compare_replies_with_attendance(
         &self,
         known: &KnownNodes,
         judgement: &Judgement,
     ) -> AttendanceComparison {
         let answers = &self.attempt.answers;
         let regions = answers.attendance();
-        if judgement.has_blocked_region() || regions.values().any(|it| *it == Attendance::Unknown) {
+        if judgement.has_blocked_region()
+            || regions.values().any(|attendance| *attendance == Attendance::Unknown)
+        {
             return AttendanceComparison::Impossible;
         }
-        if regions.values().any(|it| *it == Attendance::Awaited) {
+        if regions.values().any(|attendance| *attendance == Attendance::Awaited) {
             return AttendanceComparison::Awaited;
         }
         let list_reports = judgement.list_reports();
@@ -141,14 +143,16 @@ impl Inquiry {
             };
             // A site that was skipped sends no tally.
             let list_report = list_reports.get(name).filter(|_| !judgement.has_skipped(name));
-            if list_report.is_some_and(|list_report| !list_report.lists_exactly(nodes.nodes)) {
+            if list_report
+                .is_some_and(|list_report| !list_report.all_copies_list_exactly(nodes.nodes))
+            {
                 return AttendanceComparison::Impossible;
             }
             expected = expected.merged(*nodes);
             let origin = Some(name).filter(|name| judgement.own_region() != Some(name));
-            are_equal &= known.answered_from(origin) == *nodes;
+            are_equal &= known.senders_from_region(origin) == *nodes;
         }
-        match expected.nodes.checked_sub(known.answered()) {
+        match expected.nodes.checked_sub(known.replied_node_count()) {
             // A search that finds no node is often a mistake, and explaining it takes the full
             // timeout.
             Some(0) if are_equal && expected.nodes > 0 => AttendanceComparison::Equal,
@@ -159,7 +163,7 @@ impl Inquiry {
     }
 
     /// Fetches the names of absent nodes, and ends once they have arrived or are refused.
-    fn complete_early_end(&mut self, now: Duration) {
+    fn end_early_once_names_are_fetched(&mut self, now: Duration) {
         // Judge as if the counts were not needed. The flag is set for good only once the names are
         // there.
         self.observed.has_all_replies = true;
@@ -169,12 +173,17 @@ impl Inquiry {
         let Some(known) = self.known.as_mut().filter(|_| judgement.is_beyond_doubt()) else {
             return self.give_up_early_end();
         };
-        known.fetch_names(&judgement.list_reports(), &BTreeSet::new(), patience, now);
-        if known.has_expired_fetch() {
+        known.start_fetching_missing_names(
+            &judgement.list_reports(),
+            &BTreeSet::new(),
+            patience,
+            now,
+        );
+        if known.has_name_fetch_timed_out() {
             self.give_up_early_end();
-        } else if known.next_question().is_none() {
+        } else if known.next_names_question_at().is_none() {
             self.observed.has_all_replies = true;
-            self.early_end = EarlyEnd::Proven;
+            self.early_end = EarlyEndState::Proven;
         }
     }
 }

@@ -12,7 +12,7 @@ use antiphon_wire::reach::{Count, Nodes};
 use super::RegionEvidence;
 use crate::Audience;
 use crate::doubt::{Cause, Doubt, Remedy};
-use crate::known::{FailedSibling, ListReport};
+use crate::known::{FailedSibling, NodeListReport};
 
 /// Returns true if the region may have nodes.
 ///
@@ -37,13 +37,13 @@ pub(crate) fn may_only_lack_agent(evidence: &RegionEvidence<'_>) -> bool {
 /// Returns the gateways' reports on the region's node list, for the comparison with the replies.
 pub(crate) fn list_report(
     RegionEvidence { region, answers, observed, .. }: &RegionEvidence<'_>,
-) -> ListReport {
+) -> NodeListReport {
     let report = &region.report;
     let may_have_died = report.is_local && observed.mute_gateway.is_none();
     let silent = may_have_died.then(|| answers.silent_siblings().next()).flatten();
     let gateway = report.lost_sibling.as_ref().or(silent.map(|sibling| &sibling.gateway));
     let is_lost = report.lost_sibling.is_some();
-    ListReport {
+    NodeListReport {
         is_local: report.is_local,
         tallies: region.tallies.clone(),
         is_tally_late: report.doubt.is_some()

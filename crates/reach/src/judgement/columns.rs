@@ -8,7 +8,7 @@ use antiphon_wire::reach::Unasked;
 
 use super::{Access, Judgement, Role, Row, Stage};
 use crate::doubt::{Doubt, Remedy};
-use crate::known::ListReports;
+use crate::known::NodeListReports;
 use crate::{MissedNodes, Missing};
 
 impl Judgement {
@@ -165,7 +165,7 @@ impl Judgement {
         silent.map(|(name, row)| (name.clone(), row.federation.clone())).collect()
     }
 
-    pub(crate) fn list_reports(&self) -> ListReports<'_> {
+    pub(crate) fn list_reports(&self) -> NodeListReports<'_> {
         self.rows
             .iter()
             .filter_map(|(name, row)| Some((name.as_str(), row.list_report.as_ref()?)))

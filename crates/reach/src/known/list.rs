@@ -7,14 +7,14 @@ use antiphon_wire::RequestId;
 use antiphon_wire::reach::{NamesQuestion, SenderHash, Senders, Tally};
 
 use super::fetch::{Fetch, Name, Names};
-use super::{ExpectedNodes, LISTS_MAX, ListSource};
+use super::{ExpectedRepliers, LISTS_MAX, NodeListSource};
 use crate::{Absence, MissedNodes};
 
 /// A tally, and the names behind it.
 #[derive(Debug)]
 pub(super) struct List {
     /// The gateways with this tally. Limit: [`LISTS_MAX`].
-    sources: Vec<ListSource>,
+    sources: Vec<NodeListSource>,
     tally: Tally,
     fetch: Option<Fetch>,
     /// The time of the latest reply before the fetch, whose names leave out most nodes that had answered.
@@ -24,7 +24,7 @@ pub(super) struct List {
 /// The replies that a list is compared with.
 #[derive(Debug)]
 pub(super) struct Answered<'a> {
-    pub(super) expected: ExpectedNodes,
+    pub(super) expected: ExpectedRepliers,
     /// The nodes of all regions, each with the time of its first reply.
     pub(super) anywhere: &'a BTreeMap<SenderHash, Duration>,
     /// The nodes that have answered from the list's region.
@@ -39,12 +39,12 @@ impl Answered<'_> {
 }
 
 impl List {
-    pub(super) fn new(source: ListSource, tally: Tally) -> Self {
+    pub(super) fn new(source: NodeListSource, tally: Tally) -> Self {
         Self { sources: vec![source], tally, fetch: None, latest_before_fetch: Duration::ZERO }
     }
 
     /// Adds a gateway if it has the same tally. Returns true if it is a source of this list.
-    pub(super) fn adopt(&mut self, source: &ListSource, tally: &Tally) -> bool {
+    pub(super) fn adopt(&mut self, source: &NodeListSource, tally: &Tally) -> bool {
         if self.sources.iter().any(|known| known.gateway == source.gateway) {
             return true;
         }
@@ -93,7 +93,8 @@ impl List {
     ) -> Option<NamesQuestion> {
         let turn = self.fetch.as_mut()?.ask(unused_number, now)?;
         // The gateway that was asked last may have stopped.
-        let ListSource { via, gateway } = self.sources.iter().cycle().nth(turn.retries)?.clone();
+        let NodeListSource { via, gateway } =
+            self.sources.iter().cycle().nth(turn.retries)?.clone();
         Some(NamesQuestion {
             number: turn.number,
             request: request.clone(),
@@ -129,8 +130,8 @@ impl List {
     /// Returns true if the tally alone shows that no node was missed.
     fn is_matched(&self, answered: &Answered<'_>) -> bool {
         let may_be_missed = match answered.expected {
-            ExpectedNodes::All => self.tally.known.nodes,
-            ExpectedNodes::Matching => self.tally.absent,
+            ExpectedRepliers::All => self.tally.known.nodes,
+            ExpectedRepliers::Matching => self.tally.absent,
         };
         may_be_missed == 0 || self.tally.known == answered.here
     }
@@ -138,8 +139,8 @@ impl List {
     /// Returns a lower bound, because nodes that the list lacks may have answered.
     fn least_silent(&self, answered: &Answered<'_>) -> u64 {
         match answered.expected {
-            ExpectedNodes::All => self.tally.connected().saturating_sub(answered.here.nodes),
-            ExpectedNodes::Matching => 0,
+            ExpectedRepliers::All => self.tally.connected().saturating_sub(answered.here.nodes),
+            ExpectedRepliers::Matching => 0,
         }
     }
 
