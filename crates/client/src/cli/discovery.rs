@@ -62,7 +62,7 @@ pub struct DiscoveryArgs {
 /// The method by which a command finds its nodes.
 pub(super) struct DiscoveryMethod {
     /// The name of the discovery method.
-    pub(super) method: String,
+    pub(super) name: String,
     /// The source that names the nodes. `None` if only a broadcast finds them.
     pub(super) source: Option<Source>,
     /// The part of the fleet that a later run of a job still needs.
@@ -138,7 +138,7 @@ impl DiscoveryMethod {
             reach.shortfall.add_regions(gaps::report(gaps, allowed, console));
         }
         reach.shortfall.silent_sources = missing;
-        Found { method: self.method, nodes, reach, duration: start.elapsed(), ..Found::default() }
+        Found { method: self.name, nodes, reach, duration: start.elapsed(), ..Found::default() }
     }
 }
 
@@ -149,25 +149,26 @@ impl DiscoveryArgs {
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
-        let way = self.choose_method_in(wanted, session)?;
-        self.follow(way, wanted, session).await
+        let method = self.choose_method_in(wanted, session)?;
+        self.follow(method, wanted, session).await
     }
 
     /// Restricts a discovery method to the part of the fleet that a job still needs.
     pub(super) async fn for_job(
         &self,
-        mut way: DiscoveryMethod,
+        mut method: DiscoveryMethod,
         job: &Job,
         client: &mut Client,
         wanted: &Wanted,
     ) -> Result<DiscoveryMethod, CommandError> {
         if job.is_named_by_job_option() {
-            way.job_run = if job.has_earlier_runs() { JobRun::Later } else { JobRun::First };
+            method.job_run = if job.has_earlier_runs() { JobRun::Later } else { JobRun::First };
         }
-        if way.broadcasts(wanted) {
-            way.revisit = Box::pin(Revisit::of(job, self.purpose(client, wanted), client)).await?;
+        if method.broadcasts(wanted) {
+            method.revisit =
+                Box::pin(Revisit::of(job, self.purpose(client, wanted), client)).await?;
         }
-        Ok(way)
+        Ok(method)
     }
 
     pub(super) fn purpose<'a>(&self, client: &Client, wanted: &'a Wanted) -> Purpose<'a> {
@@ -184,19 +185,19 @@ impl DiscoveryArgs {
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<(Found, Vec<Identity>), CommandError> {
-        let way = self.choose_method_in(wanted, session)?;
-        self.follow_to_answering(way, wanted, session).await
+        let method = self.choose_method_in(wanted, session)?;
+        self.follow_to_answering(method, wanted, session).await
     }
 
     /// Does the same as [`Self::answering_nodes`] with a method from [`Self::choose_method`].
     pub(super) async fn follow_to_answering(
         &self,
-        way: DiscoveryMethod,
+        method: DiscoveryMethod,
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<(Found, Vec<Identity>), CommandError> {
-        let is_broadcast = way.source.is_none();
-        let mut found = self.follow(way, wanted, session).await?;
+        let is_broadcast = method.source.is_none();
+        let mut found = self.follow(method, wanted, session).await?;
         if is_broadcast && literal_identities(&wanted.filter, &wanted.agent).is_none() {
             return Ok((found, Vec::new()));
         }
@@ -246,7 +247,7 @@ impl DiscoveryArgs {
         }
         let source = Some(Source::Job { name: name.to_owned(), nodes: Vec::new() });
         Ok(DiscoveryMethod {
-            method: "job".to_owned(),
+            name: "job".to_owned(),
             source,
             revisit: Revisit::default(),
             job_run: JobRun::None,
@@ -306,7 +307,7 @@ impl DiscoveryArgs {
         };
         self.check_options(name, &options)?;
         Ok(DiscoveryMethod {
-            method: name.to_owned(),
+            name: name.to_owned(),
             source,
             revisit: Revisit::default(),
             job_run: JobRun::None,

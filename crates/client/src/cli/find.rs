@@ -88,11 +88,11 @@ impl FindArgs {
         let profile = profile(&self.connect, console, environment)?;
         let wanted = self.filter.wanted(AGENT, &profile.config)?;
         let open = job::open_for_search(Some(&JobSettings::of(environment)), console)?;
-        let way =
+        let method =
             self.discovery.choose_method(&profile.config, &profile.sources, &wanted, console)?;
-        let found = if way.asks_nodes(&wanted) || environment.strict {
+        let found = if method.asks_nodes(&wanted) || environment.strict {
             let mut client = connected(profile, &self.connect, console, environment).await?;
-            let found = self.search(way, &wanted, &mut Session::new(&mut client, console)).await;
+            let found = self.search(method, &wanted, &mut Session::new(&mut client, console)).await;
             client.close().await;
             found
         } else {
@@ -101,18 +101,18 @@ impl FindArgs {
             }
             let allowed =
                 [profile.allow_missing_regions, environment.allow_missing_regions.clone()];
-            way.look_up(&wanted, &allowed.concat(), console).await
+            method.look_up(&wanted, &allowed.concat(), console).await
         };
         self.print(found?, open, console)
     }
 
     async fn search(
         &self,
-        way: DiscoveryMethod,
+        method: DiscoveryMethod,
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
-        let mut found = self.discovery.follow(way, wanted, session).await?;
+        let mut found = self.discovery.follow(method, wanted, session).await?;
         found.miss_silent(self.discovery.purpose(session.client, wanted), session).await?;
         Ok(found)
     }
@@ -184,9 +184,9 @@ impl FindArgs {
     ) -> Result<Verdict, CommandError> {
         let wanted = self.filter.wanted(AGENT, &client.config)?;
         let open = job::open_for_search(client.job_settings.as_ref(), console)?;
-        let way =
+        let method =
             self.discovery.choose_method(&client.config, &client.sources, &wanted, console)?;
-        let found = self.search(way, &wanted, &mut Session::new(client, console)).await?;
+        let found = self.search(method, &wanted, &mut Session::new(client, console)).await?;
         public_result(self.print(found, open, console)?)
     }
 

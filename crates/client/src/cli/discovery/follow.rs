@@ -19,21 +19,21 @@ impl DiscoveryArgs {
     /// Finds the nodes with a method from [`Self::choose_method`].
     pub(in crate::cli) async fn follow(
         &self,
-        mut way: DiscoveryMethod,
+        mut method: DiscoveryMethod,
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
         let purpose = self.purpose(session.client, wanted);
-        let begins_job = way.job_run == JobRun::First;
+        let begins_job = method.job_run == JobRun::First;
         let mut found;
-        match std::mem::take(&mut way.revisit) {
+        match std::mem::take(&mut method.revisit) {
             Revisit::Fleet { returned } => {
-                found = Box::pin(self.find_all(way, wanted, session)).await?;
+                found = Box::pin(self.find_all(method, wanted, session)).await?;
                 found.note_unmatched(&returned, purpose, session.client).await?;
             }
             Revisit::Nodes { returned, obstacles } => {
                 found = Box::pin(self.find_among(&returned, wanted, session)).await?;
-                found.method = way.method;
+                found.method = method.name;
                 found.reach.add_finding(obstacles, purpose, session).await;
             }
         }
@@ -50,18 +50,18 @@ impl DiscoveryArgs {
 
     async fn find_all(
         &self,
-        way: DiscoveryMethod,
+        method: DiscoveryMethod,
         wanted: &Wanted,
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
         let start = Instant::now();
         let Wanted { collective, filter, agent, .. } = wanted;
         // A list or a query names the nodes on purpose.
-        if way.source.as_ref().is_some_and(|source| !source.ignores_filter()) {
+        if method.source.as_ref().is_some_and(|source| !source.ignores_filter()) {
             session.client.check_filter(filter)?;
         }
-        let mut named = way.named(wanted, session.console).await?;
-        let is_broadcast = way.broadcasts(wanted);
+        let mut named = method.named(wanted, session.console).await?;
+        let is_broadcast = method.broadcasts(wanted);
         let purpose = self.purpose(session.client, wanted);
         let by_filter = named_by(filter);
         let listed = named.as_ref().map(|named| &named.nodes).or(by_filter.as_ref());
@@ -70,7 +70,7 @@ impl DiscoveryArgs {
             None => None,
         };
         let mut reach = Reach::default();
-        if way.asks_nodes(wanted) {
+        if method.asks_nodes(wanted) {
             let answered;
             if is_broadcast {
                 let listed = named.as_ref().map(|named| named.nodes.as_slice());
@@ -78,8 +78,8 @@ impl DiscoveryArgs {
             } else {
                 // The filter names the nodes, so this sends nothing.
                 let timeout = session.client.config.discovery_timeout;
-                let method = Method::Broadcast { timeout, window: false };
-                answered = discover(session.client, &method, collective, filter, agent).await?;
+                let broadcast = Method::Broadcast { timeout, window: false };
+                answered = discover(session.client, &broadcast, collective, filter, agent).await?;
             }
             match &mut named {
                 Some(named) => named.narrow(&answered),
@@ -93,10 +93,10 @@ impl DiscoveryArgs {
         if !discovered.missing.is_empty() {
             reach.coverage = Coverage::Unknown;
         }
-        let copies = way.source.is_none().then(|| discovered.copies.clone());
-        let is_listed = way.source.is_some() && !is_broadcast;
+        let copies = method.source.is_none().then(|| discovered.copies.clone());
+        let is_listed = method.source.is_some() && !is_broadcast;
         let allowed = &session.client.allow_missing_regions;
-        let mut found = way.found(discovered, reach, allowed, start, session.console);
+        let mut found = method.found(discovered, reach, allowed, start, session.console);
         if let Some(roll_call) = roll_call {
             roll_call.end(&mut found, filter, purpose, session.client).await?;
         }

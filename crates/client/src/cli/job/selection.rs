@@ -45,12 +45,12 @@ pub(in crate::cli) fn selection(wanted: &Wanted, client: &Client) -> Selection {
 /// Returns the selection of `req` or `tasks run`.
 pub(in crate::cli) async fn selection_of_command(
     wanted: &Wanted,
-    way: &DiscoveryMethod,
+    method: &DiscoveryMethod,
     batch: &BatchArgs,
     client: &Client,
 ) -> Result<Selection, CommandError> {
     let mut selection = Selection { limit: batch.limit.clone(), ..selection(wanted, client) };
-    match &way.source {
+    match &method.source {
         // These look for the filter's nodes in the whole fleet.
         None | Some(Source::PuppetDb { query: None, .. }) => {}
         Some(Source::PuppetDb { query: Some(query), .. }) => {
@@ -64,7 +64,7 @@ pub(in crate::cli) async fn selection_of_command(
             // Options may contain credentials.
             let options = options.iter().flat_map(|(name, value)| [name, value]);
             let digest = digest(command.iter().chain(options).map(String::as_str));
-            selection.conditions.insert(format!("--dm {} ({digest})", way.method));
+            selection.conditions.insert(format!("--dm {} ({digest})", method.name));
         }
         // The names do not count, because that job may gain nodes, or be forgotten.
         Some(Source::Job { name, .. }) => selection.list = Some(Selection::list_of_job(name)),

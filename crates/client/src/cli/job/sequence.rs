@@ -25,7 +25,7 @@ use crate::outcome::{Offer, Run};
 /// One run of a job, as the command line describes it.
 pub(in crate::cli) struct JobRunPlan<'a> {
     pub(in crate::cli) work: Work,
-    pub(in crate::cli) way: DiscoveryMethod,
+    pub(in crate::cli) method: DiscoveryMethod,
     pub(in crate::cli) wanted: &'a Wanted,
     pub(in crate::cli) discovery: &'a DiscoveryArgs,
     pub(in crate::cli) batch: &'a BatchArgs,
@@ -62,7 +62,7 @@ pub(in crate::cli) trait CommandSpecificSteps {
     /// Finds the nodes. It is not called if the job is idle: see [`Job::is_idle`].
     async fn find_nodes(
         &self,
-        way: DiscoveryMethod,
+        method: DiscoveryMethod,
         session: &mut Session<'_>,
     ) -> Result<ChosenNodes, CommandError>;
 
@@ -92,7 +92,7 @@ impl JobRunPlan<'_> {
     ) -> Result<Exit, CommandError> {
         let Self {
             work,
-            mut way,
+            mut method,
             wanted,
             discovery,
             batch,
@@ -102,10 +102,10 @@ impl JobRunPlan<'_> {
             is_stored,
             is_harmless,
         } = self;
-        Box::pin(way.check_list_for_job(wanted, session)).await?;
+        Box::pin(method.check_list_for_job(wanted, session)).await?;
         let mut first = Box::pin(FirstJob::read(&work, wanted, session)).await?;
         let mut open = open_after(first.as_mut(), work, Access::Append, session).await?;
-        if let (Some(first), Some(Source::Job { nodes, .. })) = (&mut first, &mut way.source) {
+        if let (Some(first), Some(Source::Job { nodes, .. })) = (&mut first, &mut method.source) {
             *nodes = first.take_selected();
         }
         if let Some(first) = &mut first {
@@ -117,8 +117,8 @@ impl JobRunPlan<'_> {
 
         let mut chosen = ChosenNodes::default();
         if !open.job.can_skip_search() {
-            let way = discovery.for_job(way, &open.job, session.client, wanted).await?;
-            chosen = Box::pin(steps.find_nodes(way, session)).await?;
+            let method = discovery.for_job(method, &open.job, session.client, wanted).await?;
+            chosen = Box::pin(steps.find_nodes(method, session)).await?;
             let purpose = discovery.purpose(session.client, wanted);
             select(&mut open, &mut chosen.found, &mut chosen.absent, purpose, session)
                 .await

@@ -243,12 +243,12 @@ async fn one_set(
     session: &mut Session<'_>,
 ) -> Result<Members, PlaybookError> {
     let wrong = |detail| PlaybookError::Nodes { set: name.to_owned(), detail };
-    let way = DiscoveryArgs::default();
+    let defaults = DiscoveryArgs::default();
     if !set.command.is_empty() {
         let list = printed(&set.command, context.folder).await.map_err(wrong)?;
         let (mut nodes, silent) = answering(list.nodes, &wanted.collective, session).await?;
         let mut reach = Reach::default();
-        let purpose = way.purpose(session.client, &wanted);
+        let purpose = defaults.purpose(session.client, &wanted);
         if !silent.is_empty() {
             reach.examine_last_request(Audience::Selected, purpose, session).await;
         }
@@ -277,14 +277,14 @@ async fn one_set(
         query: set.query.clone(),
         nodes: set.list.as_ref().map(|list| context.folder.join(list)),
         folder: context.folder.to_owned(),
-        ..way
+        ..defaults
     };
-    let way = discovery.choose_method_in(&wanted, session)?;
-    let mut way = discovery.for_job(way, job, session.client, &wanted).await?;
+    let method = discovery.choose_method_in(&wanted, session)?;
+    let mut method = discovery.for_job(method, job, session.client, &wanted).await?;
     // `at_least` and the names in a rollout are about the whole set.
-    way.revisit = way.revisit.all_or_nothing();
-    let is_unsearched = way.revisit.is_empty();
-    let (found, silent) = discovery.follow_to_answering(way, &wanted, session).await?;
+    method.revisit = method.revisit.all_or_nothing();
+    let is_unsearched = method.revisit.is_empty();
+    let (found, silent) = discovery.follow_to_answering(method, &wanted, session).await?;
     // A run would not notice the nodes that are missing.
     let silent_sources = &found.reach.shortfall.silent_sources;
     if !silent_sources.is_empty() {

@@ -64,10 +64,10 @@ struct RequestSteps<'a> {
 impl CommandSpecificSteps for RequestSteps<'_> {
     async fn find_nodes(
         &self,
-        way: DiscoveryMethod,
+        method: DiscoveryMethod,
         session: &mut Session<'_>,
     ) -> Result<ChosenNodes, CommandError> {
-        let found = self.args.discovery.follow(way, &self.plan.wanted, session).await?;
+        let found = self.args.discovery.follow(method, &self.plan.wanted, session).await?;
         if !self.args.is_terse() && !self.args.is_brief(session.client) {
             let (method, count) = (&found.method, found.nodes.len());
             session
@@ -150,10 +150,10 @@ impl ReqArgs {
             let verdict = self.send(plan, &mut found, &[], session).await?;
             return Ok(found.end(verdict, session.console));
         }
-        let way = self.discovery.choose_method_in(&plan.wanted, session)?;
+        let method = self.discovery.choose_method_in(&plan.wanted, session)?;
         let sequence = JobRunPlan {
-            work: self.work(plan, &way, session.client).await?,
-            way,
+            work: self.work(plan, &method, session.client).await?,
+            method,
             wanted: &plan.wanted,
             discovery: &self.discovery,
             batch: &self.batch,
@@ -191,7 +191,7 @@ impl ReqArgs {
     async fn work(
         &self,
         plan: &Plan,
-        way: &DiscoveryMethod,
+        method: &DiscoveryMethod,
         client: &Client,
     ) -> Result<Work, CommandError> {
         let pairs = self.inputs.iter().filter_map(|pair| pair.split_once('='));
@@ -201,7 +201,7 @@ impl ReqArgs {
         let name = if plan.wait.is_some() { Work::followed_request } else { Work::request };
         Ok(Work {
             action: name(&self.agent, &self.action),
-            selection: job::selection_of_command(&plan.wanted, way, &self.batch, client).await?,
+            selection: job::selection_of_command(&plan.wanted, method, &self.batch, client).await?,
             inputs: Inputs { compared: compared.into(), all: plan.data.clone().into() },
             has_secrets: false,
         })

@@ -111,11 +111,11 @@ impl CommandSpecificSteps for TaskSteps<'_> {
 
     async fn find_nodes(
         &self,
-        way: DiscoveryMethod,
+        method: DiscoveryMethod,
         session: &mut Session<'_>,
     ) -> Result<ChosenNodes, CommandError> {
         let (found, absent) =
-            self.args.discovery.follow_to_answering(way, self.wanted, session).await?;
+            self.args.discovery.follow_to_answering(method, self.wanted, session).await?;
         Ok(ChosenNodes { found, absent, ..ChosenNodes::default() })
     }
 
@@ -214,10 +214,10 @@ impl RunArgs {
             timeout: self.timeout,
         };
         run.check().map_err(tasks::TaskError::from)?;
-        let way = self.discovery.choose_method_in(&wanted, session)?;
+        let method = self.discovery.choose_method_in(&wanted, session)?;
         let work = Work {
             action: format!("task {}{}", task.name, if self.noop { " noop" } else { "" }),
-            selection: job::selection_of_command(&wanted, &way, &self.batch, session.client)
+            selection: job::selection_of_command(&wanted, &method, &self.batch, session.client)
                 .await?,
             inputs: JobInputs {
                 compared: json!([plan.compared, run.run_as, run.environment]),
@@ -227,7 +227,7 @@ impl RunArgs {
         };
         let sequence = JobRunPlan {
             work,
-            way,
+            method,
             wanted: &wanted,
             discovery: &self.discovery,
             batch: &self.batch,
