@@ -22,7 +22,7 @@ impl Gateway {
         let mut actions = wanted.map(|event| self.handle(event, now)).unwrap_or_default();
         if let Some(scope) = question.attendance_scope() {
             self.set_time(now);
-            let calls = self.counting.on_attendance_wanted(
+            let calls = self.counting.on_client_asks_for_attendance(
                 &question.request,
                 scope,
                 view!(self),

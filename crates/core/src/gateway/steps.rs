@@ -104,8 +104,8 @@ const STEPS: &[Step] = &[
     step(Gateway::send_queued, Event),
     step(Gateway::update_counts, Due(|it| it.counting.next_deadline())),
     step(
-        |it| it.actions.extend(it.counting.next_check(it.now.mono)),
-        Due(|it| it.counting.checks_deadline()),
+        |it| it.actions.extend(it.counting.start_due_attendance_check(it.now.mono)),
+        Due(|it| it.counting.attendance_checks_deadline()),
     ),
     step(Gateway::ask_barrier, Event),
     step(Gateway::update_links, Due(|it| it.peers.next_deadline())),

@@ -82,7 +82,7 @@ impl AnswerBuilder<'_> {
             carried: self.evidence.carried,
             receipt_wait_ms: millis(self.receipt_wait()),
             siblings: self.siblings(),
-            attendance: gateway.counting.attendance(question, gateway.view()),
+            attendance: gateway.counting.attendance_by_region(question, gateway.view()),
             ..ReachAnswer::default()
         };
         let never_joined = gateway.expectations().never_joined();
@@ -296,8 +296,11 @@ impl AnswerBuilder<'_> {
         report.federation = self.federation_for_agent_recheck(&view.region);
         if !report.is_local {
             report.tallies = self.gateway.counting.tallies(self.question, &view.region, self.now);
-            report.early_tallies =
-                self.gateway.counting.early_tallies(self.question, &view.region, self.now);
+            report.early_tallies = self.gateway.counting.tallies_sent_with_attendance(
+                self.question,
+                &view.region,
+                self.now,
+            );
             report.obstacle = self.obstacle(view).or_else(|| self.earlier_absence(&view.region));
             report.delivery = self.delivery(&view.region);
             report.count = self.gateway.counting.count(
@@ -384,7 +387,8 @@ impl AnswerBuilder<'_> {
     /// Returns the obstacle for a site that has returned since its discovery was dropped. Without it,
     /// that drop would count as a loss, and the command would fail.
     fn earlier_absence(&self, site: &RegionId) -> Option<Obstacle> {
-        let is_skipped = self.gateway.counting.has_skipped(&self.question.request, site, self.now);
+        let is_skipped =
+            self.gateway.counting.was_dropped_for_away_site(&self.question.request, site, self.now);
         is_skipped.then(|| Obstacle {
             kind: ObstacleKind::Away,
             since: None,

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use super::{
     Counting, LISTEN_MAX,
-    census::{ReplyCensus, RoundTrip},
+    census::{RegionReplyCount, RegionRoundTrip},
 };
 use crate::{
     CountBody, CountMessage, CountQuery, CountReport, Creator, Event, GatewayId, NamesRoute, Now,
@@ -40,11 +40,11 @@ impl Counting {
             },
             reply_to: discovery.reply_to.clone(),
         };
-        let round_trip = RoundTrip {
+        let round_trip = RegionRoundTrip {
             estimate: view.round_trip_to(region),
             least: view.least_round_trip_to(region),
         };
-        let census = ReplyCensus::new(view.now.mono, round_trip);
+        let census = RegionReplyCount::new(view.now.mono, round_trip);
         let searches = &mut self.searches;
         searches.open(discovery, &address, view.now.mono);
         searches.add_region(&discovery.request, region, census);
@@ -81,7 +81,7 @@ impl Counting {
             .get(&question.request, now.mono)
             .filter(|search| search.scope == question.scope);
         let census = search.and_then(|search| search.regions.get(region));
-        let tallies = census.into_iter().flat_map(ReplyCensus::tallies);
+        let tallies = census.into_iter().flat_map(RegionReplyCount::node_list_tallies);
         tallies.map(|(gateway, tally)| (gateway.to_string(), tally)).collect()
     }
 
@@ -100,12 +100,14 @@ impl Counting {
         let gateway: GatewayId = question.gateway.parse().ok()?;
         let census = search.regions.get(view.region_of(&gateway)?)?;
         // A sibling may have passed on the replies. A client would take a refusal for final, and end early.
-        if census.may_show_reply() {
+        if census.may_yet_learn_of_a_reply() {
             return Some(NamesRoute::Elsewhere);
         }
-        let mut tallies = census.tallies().chain(census.calls.tallies());
+        let mut tallies = census.node_list_tallies().chain(census.calls.node_list_tallies());
         let (_, tally) = tallies.find(|(reporter, _)| **reporter == gateway)?;
-        census.has_reply().then_some(NamesRoute::Ask { gateway, nodes: tally.known.nodes })
+        census
+            .has_any_node_replied()
+            .then_some(NamesRoute::Ask { gateway, nodes: tally.known.nodes })
     }
 
     /// Returns the queries that a client's wish for a count makes necessary.
@@ -124,7 +126,7 @@ impl Counting {
         let mut regions = Vec::new();
         for (region, census) in &mut search.regions {
             match deliveries.get(region) {
-                Some(Delivery::Confirmed) => census.on_confirmed(now),
+                Some(Delivery::Confirmed) => census.on_delivery_confirmed(now),
                 Some(Delivery::Pending) => {}
                 Some(
                     Delivery::InDoubt
@@ -152,7 +154,7 @@ impl Counting {
         let Some(census) = search.and_then(|search| search.regions.get(region)) else {
             return Some(Count::Elsewhere);
         };
-        Some(census.count(listen, &view.reachable_in(region)))
+        Some(census.count_from_reports(listen, &view.reachable_in(region)))
     }
 
     /// Returns true if a drain should wait, because a client would have to repeat its discovery. The
@@ -201,7 +203,7 @@ impl Counting {
         let Some(census) = search.and_then(|search| search.regions.get_mut(&region)) else {
             return Vec::new();
         };
-        census.on_report(message, report, view.now.mono);
+        census.on_count_report(message, report, view.now.mono);
         // The report may name a sibling that has joined since the queries were sent.
         self.missing_queries(&message.request, &region, view)
     }

@@ -55,7 +55,7 @@ use antiphon_wire::{
     reach::{Attendance, ConfirmedServers, Delivery, ReachQuestion, Scope, Senders, Tally},
 };
 
-use super::{Counting, checks::ArrivedDiscovery, searches::Search};
+use super::{Counting, checks::DiscoveryToCheck, searches::Search};
 use crate::{
     Action, AttendanceReport, CountBody, CountMessage, GatewayId, Now, QuestionId, RegionId,
     gateway::parts::{ledger::Ledger, nodes::KnownNodes, view::FabricView},
@@ -65,7 +65,7 @@ use crate::{
 #[derive(Debug, Default)]
 pub(super) struct AttendanceCalls {
     /// Each gateway that was reachable at one of the client's questions. Limit: that of the adverts.
-    parts: BTreeMap<GatewayId, GatewayCall>,
+    by_gateway: BTreeMap<GatewayId, GatewayAttendanceCall>,
     /// True if the discovery may not have arrived in the region. A check there then proves nothing.
     has_failed: bool,
     /// True if this gateway has dropped the discovery, because the region is a site that was away. A
@@ -75,7 +75,7 @@ pub(super) struct AttendanceCalls {
 
 /// The call to one gateway, and what that gateway has reported.
 #[derive(Debug)]
-struct GatewayCall {
+struct GatewayAttendanceCall {
     is_called: bool,
     attendance: Attendance,
     tally: Option<Tally>,
@@ -83,30 +83,33 @@ struct GatewayCall {
 
 impl AttendanceCalls {
     /// Returns the tallies of known nodes in the reports.
-    pub(super) fn tallies(&self) -> impl Iterator<Item = (&GatewayId, Tally)> {
-        self.parts.iter().filter_map(|(gateway, part)| Some((gateway, part.tally?)))
+    pub(super) fn node_list_tallies(&self) -> impl Iterator<Item = (&GatewayId, Tally)> {
+        self.by_gateway.iter().filter_map(|(gateway, call)| Some((gateway, call.tally?)))
     }
 
-    fn attendance(&self) -> Attendance {
+    fn combined_attendance(&self) -> Attendance {
         if self.is_skipped {
             return Attendance::Nodes(Senders::default());
         }
         if self.has_failed {
             return Attendance::Unknown;
         }
-        Attendance::of_region(self.parts.values().map(|part| &part.attendance))
+        Attendance::of_region(self.by_gateway.values().map(|call| &call.attendance))
     }
 
     /// Returns the gateways to call now, and marks them as called. Each is called only once.
-    fn due(
+    fn take_gateways_to_call(
         &mut self,
         reachable: impl IntoIterator<Item = GatewayId>,
         delivery: Option<&Delivery>,
     ) -> Vec<GatewayId> {
         for gateway in reachable {
-            let uncalled =
-                GatewayCall { is_called: false, attendance: Attendance::Awaited, tally: None };
-            self.parts.entry(gateway).or_insert(uncalled);
+            let uncalled = GatewayAttendanceCall {
+                is_called: false,
+                attendance: Attendance::Awaited,
+                tally: None,
+            };
+            self.by_gateway.entry(gateway).or_insert(uncalled);
         }
         self.has_failed |= !matches!(delivery, Some(Delivery::Confirmed | Delivery::Pending));
         // A check before the discovery arrives could miss a node that connects in between.
@@ -114,8 +117,8 @@ impl AttendanceCalls {
             return Vec::new();
         }
         let mut due = Vec::new();
-        for (gateway, part) in self.parts.iter_mut().filter(|(_, part)| !part.is_called) {
-            part.is_called = true;
+        for (gateway, call) in self.by_gateway.iter_mut().filter(|(_, call)| !call.is_called) {
+            call.is_called = true;
             due.push(gateway.clone());
         }
         due
@@ -131,14 +134,21 @@ impl Counting {
         }
     }
 
-    pub(crate) fn has_skipped(&self, request: &RequestId, site: &RegionId, now: Now) -> bool {
+    pub(crate) fn was_dropped_for_away_site(
+        &self,
+        request: &RequestId,
+        site: &RegionId,
+        now: Now,
+    ) -> bool {
         let search = self.searches.get(request, now.mono);
-        search.and_then(|search| search.regions.get(site)).is_some_and(|it| it.calls.is_skipped)
+        search
+            .and_then(|search| search.regions.get(site))
+            .is_some_and(|census| census.calls.is_skipped)
     }
 
     /// Handles a client's question about attendance. Queues a check of our own broker, and returns
     /// the calls to other regions that are due.
-    pub(crate) fn on_attendance_wanted(
+    pub(crate) fn on_client_asks_for_attendance(
         &mut self,
         request: &RequestId,
         scope: &Scope,
@@ -146,9 +156,9 @@ impl Counting {
         ledger: &Ledger,
     ) -> Vec<CountMessage> {
         let now = view.now.mono;
-        if self.checks.result(request, scope, now).is_none() {
+        if self.checks.attendance_for_local_client(request, scope, now).is_none() {
             let discovery =
-                ArrivedDiscovery { request: request.clone(), scope: scope.clone(), from: None };
+                DiscoveryToCheck { request: request.clone(), scope: scope.clone(), from: None };
             self.checks.enqueue(discovery, now);
         }
         let search = self.searches.get_mut(request);
@@ -157,44 +167,52 @@ impl Counting {
         };
         let deliveries = ledger.account().records().evidence(request.as_str()).deliveries;
         let due = search.regions.iter_mut().flat_map(|(region, census)| {
-            census.calls.due(view.reachable_in(region), deliveries.get(region))
+            census.calls.take_gateways_to_call(view.reachable_in(region), deliveries.get(region))
         });
-        due.map(|to| message(to, request, CountBody::AttendanceCall(scope.clone()), view)).collect()
+        due.map(|to| count_message_to(to, request, CountBody::AttendanceCall(scope.clone()), view))
+            .collect()
     }
 
     /// Returns the attendance of each region to which this gateway has sent the discovery. For the
     /// client's own region, it returns only the servers that this gateway has confirmed, which the
     /// client combines with those of our siblings.
-    pub(crate) fn attendance(
+    pub(crate) fn attendance_by_region(
         &self,
         question: &ReachQuestion,
         view: FabricView<'_>,
     ) -> BTreeMap<String, Attendance> {
         let Some(scope) = question.attendance_scope() else { return BTreeMap::new() };
         let now = view.now.mono;
-        let own = self.checks.result(&question.request, scope, now).unwrap_or(Attendance::Unknown);
-        let search = self.search_with_attendance(question, now);
+        let own = self
+            .checks
+            .attendance_for_local_client(&question.request, scope, now)
+            .unwrap_or(Attendance::Unknown);
+        let search = self.discovery_if_attendance_wanted(question, now);
         let regions = search.into_iter().flat_map(|search| &search.regions);
-        let others = regions.map(|(region, census)| (region, census.calls.attendance()));
+        let others = regions.map(|(region, census)| (region, census.calls.combined_attendance()));
         let all = others.chain([(&view.me.region, own)]);
         all.map(|(region, attendance)| (region.to_string(), attendance)).collect()
     }
 
     /// Returns the tallies that have arrived with a region's attendance. Returns none if the client
     /// has not asked for attendance.
-    pub(crate) fn early_tallies(
+    pub(crate) fn tallies_sent_with_attendance(
         &self,
         question: &ReachQuestion,
         region: &RegionId,
         now: Now,
     ) -> BTreeMap<String, Tally> {
-        let search = self.search_with_attendance(question, now.mono);
+        let search = self.discovery_if_attendance_wanted(question, now.mono);
         let census = search.and_then(|search| search.regions.get(region));
-        let tallies = census.into_iter().flat_map(|census| census.calls.tallies());
+        let tallies = census.into_iter().flat_map(|census| census.calls.node_list_tallies());
         tallies.map(|(gateway, tally)| (gateway.to_string(), tally)).collect()
     }
 
-    fn search_with_attendance(&self, question: &ReachQuestion, now: Duration) -> Option<&Search> {
+    fn discovery_if_attendance_wanted(
+        &self,
+        question: &ReachQuestion,
+        now: Duration,
+    ) -> Option<&Search> {
         let scope = question.attendance_scope()?;
         self.searches
             .get(&question.request, now)
@@ -204,7 +222,7 @@ impl Counting {
     pub(super) fn on_attendance_call(&mut self, call: &CountMessage, scope: &Scope, now: Duration) {
         let from = Some(call.from.clone());
         self.checks.enqueue(
-            ArrivedDiscovery { request: call.request.clone(), scope: scope.clone(), from },
+            DiscoveryToCheck { request: call.request.clone(), scope: scope.clone(), from },
             now,
         );
     }
@@ -218,20 +236,20 @@ impl Counting {
         if let Some(search) = self.searches.get_mut(&message.request)
             && let Some(region) = view.region_of(&message.from)
             && let Some(census) = search.regions.get_mut(region)
-            && let Some(part) = census.calls.parts.get_mut(&message.from)
-            && part.is_called
+            && let Some(call) = census.calls.by_gateway.get_mut(&message.from)
+            && call.is_called
         {
-            part.attendance = report.servers.clone().into();
-            part.tally = report.tally;
+            call.attendance = report.servers.clone().into();
+            call.tally = report.tally;
         }
     }
 
     /// Returns the action that starts the next check of our broker, if one is due.
-    pub(crate) fn next_check(&mut self, now: Duration) -> Option<Action> {
-        self.checks.advance(now)
+    pub(crate) fn start_due_attendance_check(&mut self, now: Duration) -> Option<Action> {
+        self.checks.time_out_or_start_check(now)
     }
 
-    pub(crate) fn checks_deadline(&self) -> Option<Duration> {
+    pub(crate) fn attendance_checks_deadline(&self) -> Option<Duration> {
         self.checks.next_deadline()
     }
 
@@ -245,19 +263,19 @@ impl Counting {
         nodes: &KnownNodes,
     ) -> Vec<CountMessage> {
         let servers = servers.filter(ConfirmedServers::is_within_limits);
-        let served = self.checks.on_checked(check, servers.as_ref(), view.now.mono);
-        let reports = served.into_iter().filter_map(|ArrivedDiscovery { request, scope, from }| {
+        let served = self.checks.finish_check(check, servers.as_ref(), view.now.mono);
+        let reports = served.into_iter().filter_map(|DiscoveryToCheck { request, scope, from }| {
             // After a failed check, the client waits for its timeout, and gets a tally with the
             // count.
             let tally = nodes.tally(&scope).filter(|_| servers.is_some());
             let report = AttendanceReport { servers: servers.clone(), tally };
-            Some(message(from?, &request, CountBody::AttendanceReport(report), view))
+            Some(count_message_to(from?, &request, CountBody::AttendanceReport(report), view))
         });
         reports.collect()
     }
 }
 
-fn message(
+fn count_message_to(
     to: GatewayId,
     request: &RequestId,
     body: CountBody,

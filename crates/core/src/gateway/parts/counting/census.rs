@@ -29,10 +29,10 @@ pub(super) type ReachableGateways = BTreeSet<GatewayId>;
 
 /// The count of one discovery's replies in one region. Its times are ages of the discovery.
 #[derive(Debug)]
-pub(super) struct ReplyCensus {
+pub(super) struct RegionReplyCount {
     /// The time at which the discovery was sent, on the monotonic clock.
     entered: Duration,
-    round_trip: RoundTrip,
+    round_trip: RegionRoundTrip,
     /// The age at which the region's receipt was first seen.
     confirmed: Option<Duration>,
     /// The gateways with an unanswered query, each with the age for which its report was requested.
@@ -40,7 +40,7 @@ pub(super) struct ReplyCensus {
     rounds: u32,
     last_round: Duration,
     /// The latest report of each process. Limit: [`COUNTED_SIBLINGS_MAX`]; further ones are ignored.
-    reports: Vec<ReceivedReport>,
+    reports: Vec<ReceivedCountReport>,
     /// The nodes whose replies this gateway has refused, by the gateway that took them from the
     /// broker.
     refused: BTreeMap<GatewayId, BTreeSet<SenderHash>>,
@@ -51,7 +51,7 @@ pub(super) struct ReplyCensus {
 
 /// Two measures of the round-trip time to a region.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RoundTrip {
+pub(super) struct RegionRoundTrip {
     /// The expected time. It is too long if it comes from a route's cost, or from pings that loss has delayed.
     pub(super) estimate: Duration,
     /// The time that the network needs at least. It is zero if that was not measured.
@@ -59,7 +59,7 @@ pub(super) struct RoundTrip {
 }
 
 #[derive(Debug)]
-struct ReceivedReport {
+struct ReceivedCountReport {
     gateway: GatewayId,
     /// The age for which the report was requested.
     ordered: Duration,
@@ -72,14 +72,14 @@ struct ReceivedReport {
 /// The queries to send now. Each asks for a report as of `age`, for which its receiver has to
 /// `wait`.
 #[derive(Debug, Default)]
-pub(super) struct DueQueries {
+pub(super) struct DueCountQueries {
     pub(super) gateways: Vec<GatewayId>,
     pub(super) age: Duration,
     pub(super) wait: Duration,
 }
 
-impl ReplyCensus {
-    pub(super) fn new(entered: Duration, round_trip: RoundTrip) -> Self {
+impl RegionReplyCount {
+    pub(super) fn new(entered: Duration, round_trip: RegionRoundTrip) -> Self {
         Self {
             entered,
             round_trip,
@@ -94,7 +94,7 @@ impl ReplyCensus {
         }
     }
 
-    pub(super) fn on_confirmed(&mut self, now: Duration) {
+    pub(super) fn on_delivery_confirmed(&mut self, now: Duration) {
         let age = *self.confirmed.get_or_insert(now.saturating_sub(self.entered));
         // The receipt has made a real round trip, so its age is an upper limit. The estimate may be
         // far too high, because it can come from a configured cost, which is not a time.
@@ -102,17 +102,17 @@ impl ReplyCensus {
         self.round_trip.least = self.round_trip.least.min(age);
     }
 
-    pub(super) fn on_reply_passed(&mut self) {
+    pub(super) fn on_reply_forwarded(&mut self) {
         self.has_passed_reply = true;
     }
 
     /// Notes a refused reply. Returns true if it is the first of this node.
-    pub(super) fn on_refused(&mut self, gateway: &GatewayId, sender: SenderHash) -> bool {
+    pub(super) fn on_reply_refused(&mut self, gateway: &GatewayId, sender: SenderHash) -> bool {
         self.refused.len() < COUNTED_SIBLINGS_MAX
             && self.refused.entry(gateway.clone()).or_default().insert(sender)
     }
 
-    pub(super) fn on_report(
+    pub(super) fn on_count_report(
         &mut self,
         message: &CountMessage,
         report: &CountReport,
@@ -132,7 +132,7 @@ impl ReplyCensus {
         });
         if self.reports.len() < COUNTED_SIBLINGS_MAX {
             let arrived = now.saturating_sub(self.entered);
-            self.reports.push(ReceivedReport {
+            self.reports.push(ReceivedCountReport {
                 gateway: from.clone(),
                 ordered: *age,
                 arrived,
@@ -145,21 +145,25 @@ impl ReplyCensus {
     /// `listen` is the time for which the client listens for replies.
     pub(super) fn take_due_queries(
         &mut self,
-        listen: Duration,
+        client_timeout: Duration,
         reachable: &ReachableGateways,
         now: Duration,
-    ) -> DueQueries {
+    ) -> DueCountQueries {
         let age = now.saturating_sub(self.entered);
         let is_throttled = self.rounds >= QUICK_ROUNDS && age < self.last_round + RETRY;
-        if is_throttled || !matches!(self.count(listen, reachable), Count::Awaited(_)) {
-            return DueQueries::default();
+        if is_throttled
+            || !matches!(self.count_from_reports(client_timeout, reachable), Count::Awaited(_))
+        {
+            return DueCountQueries::default();
         }
-        let due = self.due(listen);
-        let next = due.max(whole_millis(age));
-        let reports = self.valid_reports(listen);
+        let due = self.age_at_which_to_count(client_timeout);
+        let next = due.max(truncate_to_millis(age));
+        let reports = self.reports_usable_for_count(client_timeout);
         let is_missing = |gateway: &&GatewayId| {
-            !reports.has(gateway)
-                || reports.unreported_members().any(|sibling| sibling.gateway == **gateway)
+            !reports.has_report_from(gateway)
+                || reports
+                    .queue_members_without_report()
+                    .any(|sibling| sibling.gateway == **gateway)
         };
         let is_on_its_way = |gateway: &GatewayId| {
             self.ordered.get(gateway).is_some_and(|ordered| {
@@ -181,21 +185,25 @@ impl ReplyCensus {
             self.last_round = age;
         }
         self.ordered.extend(gateways.iter().map(|gateway| (gateway.clone(), next)));
-        DueQueries { gateways, age: next, wait: next.saturating_sub(age) }
+        DueCountQueries { gateways, age: next, wait: next.saturating_sub(age) }
     }
 
     /// Returns the count, or the reason why there is none, for a client that listens for `listen`.
-    pub(super) fn count(&self, listen: Duration, reachable: &ReachableGateways) -> Count {
-        let reports = self.valid_reports(listen);
-        if let Some(gap) = reports.gap(reachable) {
+    pub(super) fn count_from_reports(
+        &self,
+        client_timeout: Duration,
+        reachable: &ReachableGateways,
+    ) -> Count {
+        let reports = self.reports_usable_for_count(client_timeout);
+        if let Some(gap) = reports.reason_count_cannot_complete(reachable) {
             return Count::Failed(gap);
         }
-        if let Some(sibling) = reports.unreported_members().next() {
+        if let Some(sibling) = reports.queue_members_without_report().next() {
             return Count::Awaited(Some(sibling.gateway.to_string()));
         }
-        if !reports.show_group_never_empty() {
+        if !reports.prove_queue_group_never_empty() {
             // A gateway that has not reported yet may be the one that was a member throughout.
-            let silent = reachable.iter().find(|gateway| !reports.has(gateway));
+            let silent = reachable.iter().find(|gateway| !reports.has_report_from(gateway));
             if silent.is_some() || reports.0.is_empty() {
                 return Count::Awaited(silent.map(ToString::to_string));
             }
@@ -207,7 +215,7 @@ impl ReplyCensus {
         }
         // A gateway that has restarted may have one report for each incarnation.
         let mut sums = BTreeMap::<_, Senders>::new();
-        for ReceivedReport { gateway, report, .. } in reports.0 {
+        for ReceivedCountReport { gateway, report, .. } in reports.0 {
             let sum = sums.entry(gateway).or_default();
             *sum = sum.merged(report.senders);
         }
@@ -221,72 +229,74 @@ impl ReplyCensus {
     }
 
     /// Returns the tallies of known nodes in the reports, even if these leave a gap in the count.
-    pub(super) fn tallies(&self) -> impl Iterator<Item = (&GatewayId, Tally)> {
+    pub(super) fn node_list_tallies(&self) -> impl Iterator<Item = (&GatewayId, Tally)> {
         self.reports.iter().filter_map(|received| Some((&received.gateway, received.report.tally?)))
     }
 
     /// Returns true if the attendance has brought a tally, but no reply or count report has
     /// arrived. A later report may still show that a node of the region has replied.
-    pub(super) fn may_show_reply(&self) -> bool {
-        !self.has_passed_reply && self.reports.is_empty() && self.calls.tallies().next().is_some()
+    pub(super) fn may_yet_learn_of_a_reply(&self) -> bool {
+        !self.has_passed_reply
+            && self.reports.is_empty()
+            && self.calls.node_list_tallies().next().is_some()
     }
 
     /// Returns true if a node of the region has answered, which shows that it accepts the caller.
-    pub(super) fn has_reply(&self) -> bool {
+    pub(super) fn has_any_node_replied(&self) -> bool {
         self.has_passed_reply
             || self.reports.iter().any(|received| received.report.senders.nodes > 0)
     }
 
     /// Returns the age at which a query would have to leave for its report to arrive just in time.
     /// Queries leave earlier, and wait at the other end.
-    fn due(&self, listen: Duration) -> Duration {
+    fn age_at_which_to_count(&self, client_timeout: Duration) -> Duration {
         // After a late receipt, the client listens as long again, so that the nodes have time too.
         let confirmed = self.confirmed.unwrap_or_default();
-        let end = listen.max(confirmed + confirmed.min(listen));
+        let end = client_timeout.max(confirmed + confirmed.min(client_timeout));
         let just_in_time = end.saturating_sub(self.round_trip.estimate + COUNT_MARGIN);
         // The nodes get at least half of the timeout to reply, from the moment at which they
         // received the discovery, however late that was and however wrong the estimate is. If the
         // report then arrives after the timeout, the client waits for it.
-        let earliest = (confirmed + listen / 2).saturating_sub(self.round_trip.least);
-        whole_millis(just_in_time.max(earliest))
+        let earliest = (confirmed + client_timeout / 2).saturating_sub(self.round_trip.least);
+        truncate_to_millis(just_in_time.max(earliest))
     }
 
-    fn valid_reports(&self, listen: Duration) -> ValidReports<'_> {
-        let due = self.due(listen);
+    fn reports_usable_for_count(&self, client_timeout: Duration) -> UsableCountReports<'_> {
+        let due = self.age_at_which_to_count(client_timeout);
         let is_valid =
-            |received: &&ReceivedReport| received.report.has_left || received.ordered >= due;
-        ValidReports(self.reports.iter().filter(is_valid).collect())
+            |received: &&ReceivedCountReport| received.report.has_left || received.ordered >= due;
+        UsableCountReports(self.reports.iter().filter(is_valid).collect())
     }
 }
 
 /// The reports that are final, or were requested for the due time or later. An earlier report would
 /// leave out replies that were still to come.
-struct ValidReports<'a>(Vec<&'a ReceivedReport>);
+struct UsableCountReports<'a>(Vec<&'a ReceivedCountReport>);
 
-impl ValidReports<'_> {
-    fn has(&self, gateway: &GatewayId) -> bool {
+impl UsableCountReports<'_> {
+    fn has_report_from(&self, gateway: &GatewayId) -> bool {
         self.0.iter().any(|received| received.gateway == *gateway)
     }
 
     /// Returns the siblings that may have been in the queue group during the search, and have not
     /// reported.
-    fn unreported_members(&self) -> impl Iterator<Item = &CountedSibling> {
+    fn queue_members_without_report(&self) -> impl Iterator<Item = &CountedSibling> {
         let members = self.0.iter().flat_map(|received| {
             let siblings = received.report.siblings.iter();
             // `None` sorts first, so this includes the siblings that are still members.
             siblings.filter(|sibling| sibling.absent_for <= Some(received.arrived))
         });
-        members.filter(|sibling| !self.0.iter().any(|received| received.is_of(sibling)))
+        members.filter(|sibling| !self.0.iter().any(|received| received.is_from_sibling(sibling)))
     }
 
     /// Returns the reason if no further report can complete the count.
-    fn gap(&self, reachable: &ReachableGateways) -> Option<String> {
-        if let Some((one, other)) = self.separated_members() {
+    fn reason_count_cannot_complete(&self, reachable: &ReachableGateways) -> Option<String> {
+        if let Some((one, other)) = self.gateways_split_from_each_other() {
             return Some(format!(
                 "its gateways {one} and {other} do not hear each other on its broker"
             ));
         }
-        for ReceivedReport { gateway, arrived, report, .. } in &self.0 {
+        for ReceivedCountReport { gateway, arrived, report, .. } in &self.0 {
             if report.remembered_for < *arrived {
                 return Some(format!("its gateway {gateway} has not kept its count of answers"));
             }
@@ -294,7 +304,7 @@ impl ValidReports<'_> {
                 return Some("a gateway lost its broker, so answers may be missing".to_owned());
             }
         }
-        let gone = self.unreported_members().find(|sibling| {
+        let gone = self.queue_members_without_report().find(|sibling| {
             let is_replaced = self.0.iter().any(|received| {
                 received.gateway == sibling.gateway
                     && Some(received.report.incarnation) > sibling.incarnation
@@ -307,13 +317,15 @@ impl ValidReports<'_> {
     /// Returns two gateways that were both in the queue group throughout, although neither report
     /// names the other as present. That shows a split cluster. The two cannot report it themselves:
     /// without a link between them, a split looks the same as the death of the sibling.
-    fn separated_members(&self) -> Option<(&GatewayId, &GatewayId)> {
+    fn gateways_split_from_each_other(&self) -> Option<(&GatewayId, &GatewayId)> {
         let members = self.0.iter().filter(|received| {
             received.report.member_for >= received.arrived && !received.report.has_left
         });
         members.clone().find_map(|one| {
             let other = members.clone().find(|other| {
-                other.gateway > one.gateway && !one.hears(other) && !other.hears(one)
+                other.gateway > one.gateway
+                    && !one.lists_as_present_sibling(other)
+                    && !other.lists_as_present_sibling(one)
             })?;
             Some((&one.gateway, &other.gateway))
         })
@@ -322,38 +334,38 @@ impl ValidReports<'_> {
     /// Returns true if the queue group was never empty: a gateway was a member from the start, and
     /// has either stayed or handed over to a chain of successors of which the last has stayed. This
     /// matters because a broker discards replies while the group is empty.
-    fn show_group_never_empty(&self) -> bool {
+    fn prove_queue_group_never_empty(&self) -> bool {
         let members =
             self.0.iter().copied().filter(|received| !received.report.member_for.is_zero());
         let (mut chain, mut later): (Vec<_>, Vec<_>) =
             members.partition(|received| received.report.member_for >= received.arrived);
-        while let Some(ReceivedReport { report, .. }) = chain.pop() {
+        while let Some(ReceivedCountReport { report, .. }) = chain.pop() {
             if !report.has_left {
                 return true;
             }
             for successor in report.siblings.iter().filter(|sibling| sibling.absent_for.is_none()) {
-                chain.extend(later.extract_if(.., |received| received.is_of(successor)));
+                chain.extend(later.extract_if(.., |received| received.is_from_sibling(successor)));
             }
         }
         false
     }
 }
 
-impl ReceivedReport {
+impl ReceivedCountReport {
     /// Returns true if the report names the other gateway as a present member of the group.
-    fn hears(&self, other: &Self) -> bool {
+    fn lists_as_present_sibling(&self, other: &Self) -> bool {
         let mut siblings = self.report.siblings.iter();
         siblings.any(|sibling| sibling.gateway == other.gateway && sibling.absent_for.is_none())
     }
 
-    fn is_of(&self, sibling: &CountedSibling) -> bool {
+    fn is_from_sibling(&self, sibling: &CountedSibling) -> bool {
         self.gateway == sibling.gateway
             && sibling.incarnation.is_none_or(|known| known == self.report.incarnation)
     }
 }
 
 /// Rounds an age down to milliseconds, so that it is still equal when a report returns it.
-fn whole_millis(age: Duration) -> Duration {
+fn truncate_to_millis(age: Duration) -> Duration {
     Duration::new(age.as_secs(), age.subsec_millis() * 1_000_000)
 }
 

@@ -33,7 +33,7 @@ const RESULTS_MAX: usize = 1024;
 
 /// A discovery that has arrived on our broker.
 #[derive(Clone, Debug)]
-pub(super) struct ArrivedDiscovery {
+pub(super) struct DiscoveryToCheck {
     pub(super) request: RequestId,
     pub(super) scope: Scope,
     /// The gateway that has sent it; `None` if its client is on our broker.
@@ -44,24 +44,24 @@ pub(super) struct ArrivedDiscovery {
 #[derive(Debug, Default)]
 pub(super) struct AttendanceChecks {
     /// The discoveries that need a new check, each with the time of its question.
-    waiting: VecDeque<(ArrivedDiscovery, Duration)>,
-    running: Option<RunningCheck>,
+    waiting: VecDeque<(DiscoveryToCheck, Duration)>,
+    running: Option<RunningAttendanceCheck>,
     /// The number of checks so far, which is also the id of the latest one.
     count: u64,
     /// The time at which the cost of all checks so far will be paid off.
-    earned: Duration,
+    budget_full_at: Duration,
     results: ExpiringMap<String, (Scope, Attendance)>,
 }
 
 #[derive(Debug)]
-struct RunningCheck {
+struct RunningAttendanceCheck {
     began: Duration,
-    discoveries: Vec<ArrivedDiscovery>,
+    discoveries: Vec<DiscoveryToCheck>,
 }
 
 impl AttendanceChecks {
     /// Queues a discovery for a check that has not begun yet.
-    pub(super) fn enqueue(&mut self, discovery: ArrivedDiscovery, now: Duration) {
+    pub(super) fn enqueue(&mut self, discovery: DiscoveryToCheck, now: Duration) {
         let has_room = self.waiting.len() < WAITING_MAX;
         if discovery.from.is_none() {
             let result = if has_room { Attendance::Awaited } else { Attendance::Unknown };
@@ -74,7 +74,7 @@ impl AttendanceChecks {
 
     /// Returns this gateway's result for a client on our broker, or `None` if the client has not
     /// asked yet.
-    pub(super) fn result(
+    pub(super) fn attendance_for_local_client(
         &self,
         request: &RequestId,
         scope: &Scope,
@@ -85,13 +85,13 @@ impl AttendanceChecks {
     }
 
     /// Gives up a check that takes too long, and begins the next one if the budget allows it.
-    pub(super) fn advance(&mut self, now: Duration) -> Option<Action> {
+    pub(super) fn time_out_or_start_check(&mut self, now: Duration) -> Option<Action> {
         self.results.expire(now);
         if self.next_deadline()? > now {
             return None;
         }
         if self.running.is_some() {
-            self.on_checked(QuestionId(self.count), None, now);
+            self.finish_check(QuestionId(self.count), None, now);
             return None;
         }
         self.waiting.retain(|(_, asked)| now < *asked + WAIT_MAX);
@@ -100,26 +100,26 @@ impl AttendanceChecks {
             self.waiting.drain(..).partition(|(discovery, _)| discovery.scope == scope);
         self.waiting = others;
         let discoveries = served.into_iter().map(|(discovery, _)| discovery).collect();
-        self.running = Some(RunningCheck { began: now, discoveries });
+        self.running = Some(RunningAttendanceCheck { began: now, discoveries });
         self.count += 1;
         Some(Action::CheckAttendance { check: QuestionId(self.count), scope })
     }
 
     /// Ends a check, and charges its duration. Returns the discoveries of other gateways that it has served.
-    pub(super) fn on_checked(
+    pub(super) fn finish_check(
         &mut self,
         check: QuestionId,
         servers: Option<&ConfirmedServers>,
         now: Duration,
-    ) -> Vec<ArrivedDiscovery> {
+    ) -> Vec<DiscoveryToCheck> {
         // A result can arrive after its check has timed out, and must not count for the next check.
-        let Some(RunningCheck { began, discoveries }) =
+        let Some(RunningAttendanceCheck { began, discoveries }) =
             self.running.take_if(|_| check.0 == self.count)
         else {
             return Vec::new();
         };
-        self.earned =
-            self.earned.max(began) + now.saturating_sub(began).min(TIMEOUT) * BUDGET_FACTOR;
+        self.budget_full_at =
+            self.budget_full_at.max(began) + now.saturating_sub(began).min(TIMEOUT) * BUDGET_FACTOR;
         let (own, others): (Vec<_>, _) =
             discoveries.into_iter().partition(|discovery| discovery.from.is_none());
         for discovery in own {
@@ -134,11 +134,11 @@ impl AttendanceChecks {
             None => self
                 .waiting
                 .front()
-                .map(|(_, asked)| self.earned.saturating_sub(SAVED_MAX).max(*asked)),
+                .map(|(_, asked)| self.budget_full_at.saturating_sub(SAVED_MAX).max(*asked)),
         }
     }
 
-    fn store_result(&mut self, discovery: &ArrivedDiscovery, result: Attendance, now: Duration) {
+    fn store_result(&mut self, discovery: &DiscoveryToCheck, result: Attendance, now: Duration) {
         let entry = (discovery.scope.clone(), result);
         self.results.insert(discovery.request.to_string(), entry, now + KEEP);
         if self.results.len() > RESULTS_MAX {
@@ -153,8 +153,8 @@ mod tests {
 
     const MILLISECOND: Duration = Duration::from_millis(1);
 
-    fn discovery(number: u32) -> ArrivedDiscovery {
-        ArrivedDiscovery {
+    fn discovery(number: u32) -> DiscoveryToCheck {
+        DiscoveryToCheck {
             request: format!("{number:032x}").parse().unwrap(),
             scope: Scope { collective: "mcollective".parse().unwrap(), agent: None },
             from: None,
@@ -162,12 +162,14 @@ mod tests {
     }
 
     fn result(checks: &AttendanceChecks, number: u32, now: Duration) -> Attendance {
-        let ArrivedDiscovery { request, scope, .. } = discovery(number);
-        checks.result(&request, &scope, now).unwrap()
+        let DiscoveryToCheck { request, scope, .. } = discovery(number);
+        checks.attendance_for_local_client(&request, &scope, now).unwrap()
     }
 
     fn begin(checks: &mut AttendanceChecks, now: Duration) -> Option<QuestionId> {
-        let Action::CheckAttendance { check, .. } = checks.advance(now)? else { panic!() };
+        let Action::CheckAttendance { check, .. } = checks.time_out_or_start_check(now)? else {
+            panic!()
+        };
         Some(check)
     }
 
@@ -182,7 +184,7 @@ mod tests {
         assert_eq!(begin(&mut checks, MILLISECOND), None, "one at a time");
 
         let now = MILLISECOND * 2;
-        checks.on_checked(first, Some(&servers), now);
+        checks.finish_check(first, Some(&servers), now);
 
         let confirmed = Attendance::Servers(servers);
         let results = [1, 2, 3].map(|number| result(&checks, number, now));
@@ -195,13 +197,13 @@ mod tests {
         let mut checks = AttendanceChecks::default();
         checks.enqueue(discovery(1), Duration::ZERO);
         let late = begin(&mut checks, Duration::ZERO).unwrap();
-        checks.advance(TIMEOUT);
+        checks.time_out_or_start_check(TIMEOUT);
         assert_eq!(result(&checks, 1, TIMEOUT), Attendance::Unknown);
 
         let now = TIMEOUT * BUDGET_FACTOR;
         checks.enqueue(discovery(2), now);
         begin(&mut checks, now).unwrap();
-        checks.on_checked(late, Some(&ConfirmedServers::default()), now);
+        checks.finish_check(late, Some(&ConfirmedServers::default()), now);
 
         assert_eq!(result(&checks, 2, now), Attendance::Awaited);
     }
@@ -215,7 +217,7 @@ mod tests {
             let now = duration * number;
             checks.enqueue(discovery(number), now);
             if let Some(check) = begin(&mut checks, now) {
-                checks.on_checked(check, None, now + duration);
+                checks.finish_check(check, None, now + duration);
                 busy += duration;
             }
         }

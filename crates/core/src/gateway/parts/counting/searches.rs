@@ -8,7 +8,7 @@ use antiphon_wire::{
 };
 use bytes::Bytes;
 
-use super::census::ReplyCensus;
+use super::census::RegionReplyCount;
 use crate::{
     Creator, RegionId, RequestBody,
     model::{expiring_map::ExpiringMap, return_address::ReturnAddress},
@@ -49,7 +49,7 @@ pub(super) struct Search {
     /// The known nodes whose tallies its client wants.
     pub(super) scope: Option<Scope>,
     /// The regions that it was sent to.
-    pub(super) regions: BTreeMap<RegionId, ReplyCensus>,
+    pub(super) regions: BTreeMap<RegionId, RegionReplyCount>,
     refused: usize,
 }
 
@@ -75,7 +75,7 @@ impl Searches {
         &mut self,
         request: &RequestId,
         region: &RegionId,
-        census: ReplyCensus,
+        census: RegionReplyCount,
     ) {
         if let Some(search) = self.get_mut(request)
             && !search.regions.contains_key(region)
@@ -122,7 +122,7 @@ impl Searches {
     pub(super) fn on_passed(&mut self, request: &str, region: &RegionId) {
         let search = self.open.get_mut(request);
         if let Some(census) = search.and_then(|search| search.regions.get_mut(region)) {
-            census.on_reply_passed();
+            census.on_reply_forwarded();
         }
     }
 
@@ -133,7 +133,8 @@ impl Searches {
             && let Some(search) = self.open.get_mut(request)
             && let Some(census) = search.regions.get_mut(&from.region)
             && let Ok(reply) = Transport::decode(payload.clone())
-            && census.on_refused(&from.gateway, SenderHash::of(reply.sender().unwrap_or_default()))
+            && census
+                .on_reply_refused(&from.gateway, SenderHash::of(reply.sender().unwrap_or_default()))
         {
             search.refused += 1;
             self.refused += 1;

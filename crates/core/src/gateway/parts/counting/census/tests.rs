@@ -15,8 +15,9 @@ fn both() -> ReachableGateways {
 }
 
 /// Returns a census with a round trip of 100 ms, whose queries are on their way.
-fn ordered() -> ReplyCensus {
-    let mut census = ReplyCensus::new(ms(0), RoundTrip { estimate: ms(100), least: ms(100) });
+fn ordered() -> RegionReplyCount {
+    let mut census =
+        RegionReplyCount::new(ms(0), RegionRoundTrip { estimate: ms(100), least: ms(100) });
     let due_queries = census.take_due_queries(LISTEN, &both(), ms(20));
     assert_eq!((due_queries.gateways.len(), due_queries.age, due_queries.wait), (2, DUE, ms(1730)));
     census
@@ -44,7 +45,7 @@ fn steady(siblings: Vec<CountedSibling>) -> CountReport {
     }
 }
 
-fn receive(census: &mut ReplyCensus, from: &str, report: &CountReport) {
+fn receive(census: &mut RegionReplyCount, from: &str, report: &CountReport) {
     let message = CountMessage {
         from: from.parse().unwrap(),
         to: "eu-1".parse().unwrap(),
@@ -53,18 +54,18 @@ fn receive(census: &mut ReplyCensus, from: &str, report: &CountReport) {
         age: DUE,
         body: CountBody::Report(report.clone()),
     };
-    census.on_report(&message, report, ms(1850));
+    census.on_count_report(&message, report, ms(1850));
 }
 
 /// Returns the number of nodes that these reports prove, or the state of the count.
 fn total(reports: &[(&str, CountReport)]) -> Result<u64, Count> {
     let mut census = ordered();
-    census.on_confirmed(ms(160));
+    census.on_delivery_confirmed(ms(160));
     for (from, report) in reports {
         receive(&mut census, from, report);
     }
     let reachable = reports.iter().map(|(from, _)| from.parse().unwrap()).collect();
-    let count = census.count(LISTEN, &reachable);
+    let count = census.count_from_reports(LISTEN, &reachable);
     let Count::Taken(shares) = count else { return Err(count) };
     Ok(shares.iter().map(|share| share.senders.nodes).sum())
 }
@@ -123,27 +124,27 @@ fn count_survives_restarts_only_with_a_handover() {
 fn count_before_a_late_receipt_is_ordered_again() {
     let mut census = ordered();
     receive(&mut census, "us-1", &steady(vec![]));
-    assert_eq!(census.count(LISTEN, &both()), Count::Awaited(None));
+    assert_eq!(census.count_from_reports(LISTEN, &both()), Count::Awaited(None));
 
-    census.on_confirmed(ms(3000));
+    census.on_delivery_confirmed(ms(3000));
 
-    assert!(matches!(census.count(LISTEN, &both()), Count::Awaited(_)));
+    assert!(matches!(census.count_from_reports(LISTEN, &both()), Count::Awaited(_)));
     assert_eq!(census.take_due_queries(LISTEN, &both(), ms(3000)).wait, DUE);
 }
 
 #[test]
 fn nodes_keep_half_of_the_timeout_however_late_the_discovery_arrives() {
     let one_way = ms(50);
-    let direct = RoundTrip { estimate: ms(100), least: ms(100) };
-    let lossy = RoundTrip { estimate: ms(640), least: ms(100) };
-    let behind_hub = RoundTrip { estimate: ms(5000), least: ms(0) };
+    let direct = RegionRoundTrip { estimate: ms(100), least: ms(100) };
+    let lossy = RegionRoundTrip { estimate: ms(640), least: ms(100) };
+    let behind_hub = RegionRoundTrip { estimate: ms(5000), least: ms(0) };
     for round_trip in [direct, lossy, behind_hub] {
         for receipt in (100..5000).step_by(50).map(ms) {
-            let mut census = ReplyCensus::new(ms(0), round_trip);
-            census.on_confirmed(receipt);
+            let mut census = RegionReplyCount::new(ms(0), round_trip);
+            census.on_delivery_confirmed(receipt);
 
             let delivered = receipt.saturating_sub(one_way);
-            let counted = census.due(LISTEN) + one_way;
+            let counted = census.age_at_which_to_count(LISTEN) + one_way;
             assert!(counted >= delivered + LISTEN / 2, "{round_trip:?}, receipt after {receipt:?}");
         }
     }
@@ -152,7 +153,7 @@ fn nodes_keep_half_of_the_timeout_however_late_the_discovery_arrives() {
 #[test]
 fn query_is_repeated_only_when_its_report_is_late() {
     let mut census = ordered();
-    census.on_confirmed(ms(160));
+    census.on_delivery_confirmed(ms(160));
     let sent = [160, 2000, 2500, 2600]
         .map(|now| census.take_due_queries(LISTEN, &both(), ms(now)).gateways.len());
     assert_eq!(sent, [0, 0, 2, 0]);
