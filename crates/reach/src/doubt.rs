@@ -25,18 +25,18 @@ pub(crate) enum Doubt {
     MayBeEmpty,
     /// The region is a site that is permitted to be away. It is listed as away, unless it is heard
     /// while the client waits for receipts.
-    Away(Cause),
+    Away(DoubtCause),
     /// The region is missing, and waiting would not change that.
-    Missing(Cause),
+    Missing(DoubtCause),
     /// The region is missing, unless a route returns or replies arrive in the next seconds.
-    Late(Cause),
+    Late(DoubtCause),
     /// The region counts as missing, although its nodes may have received the request.
-    Unproven(Cause, Remedy),
+    Unproven(DoubtCause, DoubtRemedy),
 }
 
 /// The step by which the client may resolve a doubt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Remedy {
+pub(crate) enum DoubtRemedy {
     /// A receipt, or the first reply of a region that must answer, may be on its way.
     AwaitReceipt,
     /// A link is overdue, and will soon either recover or be declared down. Routes then avoid it,
@@ -52,7 +52,7 @@ pub(crate) enum Remedy {
 
 /// The cause of a doubt. [`Cause::text`] describes each.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub(crate) enum DoubtCause {
     Obstacle(Obstacle),
     /// An obstacle at which an action may be stuck, so that it could still run later.
     Stalled(Obstacle),
@@ -79,40 +79,42 @@ pub(crate) enum Cause {
 }
 
 impl Doubt {
-    pub(crate) fn remedy(&self) -> Option<Remedy> {
+    pub(crate) fn remedy(&self) -> Option<DoubtRemedy> {
         match self {
             Self::Predicted | Self::MayBeEmpty | Self::Missing(_) => None,
-            Self::Away(_) | Self::Late(_) => Some(Remedy::AwaitReceipt),
+            Self::Away(_) | Self::Late(_) => Some(DoubtRemedy::AwaitReceipt),
             Self::Unproven(_, remedy) => Some(*remedy),
         }
     }
 
     /// Lists the region as missing or away, if this doubt has that effect.
-    pub(crate) fn add_to(&self, missing: &mut Missing, region: &str) {
+    pub(crate) fn list_region_as_missing_or_away(&self, missing: &mut Missing, region: &str) {
         match self {
             Self::Predicted | Self::MayBeEmpty => {}
-            Self::Away(cause) => missing.away.push(MissingRegion::new(region, &cause.text(region))),
+            Self::Away(cause) => {
+                missing.away.push(MissingRegion::new(region, &cause.text_for_user(region)))
+            }
             Self::Missing(cause) | Self::Late(cause) => {
-                missing.regions.push(MissingRegion::new(region, &cause.text(region)));
+                missing.regions.push(MissingRegion::new(region, &cause.text_for_user(region)));
             }
             Self::Unproven(cause, _) => {
-                missing.regions.push(MissingRegion::in_doubt(region, &cause.text(region)));
+                missing.regions.push(MissingRegion::in_doubt(region, &cause.text_for_user(region)));
             }
         }
     }
 }
 
-impl Cause {
+impl DoubtCause {
     /// Returns the text that the user reads after the name of the region.
-    fn text(&self, region: &str) -> String {
+    fn text_for_user(&self, region: &str) -> String {
         const NO_COUNT: &str = "not reported the number of answers";
         let clock = |offset: &Duration, side| {
             let offset = human::span(*offset);
             format!("its clock is {offset} {side} this machine's, so its nodes drop requests")
         };
         match self {
-            Self::Obstacle(obstacle) => describe(obstacle),
-            Self::Stalled(obstacle) => describe(obstacle) + MAY_STILL_RUN,
+            Self::Obstacle(obstacle) => describe_obstacle(obstacle),
+            Self::Stalled(obstacle) => describe_obstacle(obstacle) + MAY_STILL_RUN,
             Self::Dropped(reason) if reason == POLICY_ACCEPT => format!(
                 "the request was dropped ({reason}); if that is intended, ask an operator of your \
                  region to deny the same requests, with an [[export]] rule that has \
@@ -152,7 +154,7 @@ impl Cause {
     }
 }
 
-fn describe(Obstacle { kind, since, cause }: &Obstacle) -> String {
+fn describe_obstacle(Obstacle { kind, since, cause }: &Obstacle) -> String {
     let Some(since) = since.filter(|since| *since <= DATE_SECONDS_MAX) else {
         return cause.clone();
     };

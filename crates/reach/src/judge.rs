@@ -37,7 +37,7 @@ use antiphon_wire::reach::ObstacleKind;
 
 use crate::answers::{Answers, Region};
 use crate::arrivals::Arrivals;
-use crate::doubt::{Cause, Doubt};
+use crate::doubt::{Doubt, DoubtCause};
 use crate::{Audience, RequestKind, allows};
 
 /// The facts about a request that the client knows by itself, without asking a gateway.
@@ -69,7 +69,7 @@ pub(crate) struct ClientObservations {
 
 impl ClientObservations {
     /// Returns true if Choria's Federation Broker runs beside the gateways. Its replies name no region.
-    pub(crate) fn has_federation_broker(&self) -> bool {
+    pub(crate) fn runs_beside_federation_broker(&self) -> bool {
         self.is_federated && self.has_local_reply
     }
 }
@@ -92,17 +92,21 @@ impl RegionEvidence<'_> {
         if self.observed.whole.contains(*name) && report.doubt.is_none() {
             return Vec::new();
         }
-        let mut doubts: Vec<_> = if delivery::is_proven(self) {
-            replies::doubts(self).into_iter().chain(nodes::doubts(self)).collect()
+        let mut doubts: Vec<_> = if delivery::is_arrival_proven(self) {
+            replies::doubts_about_replies(self)
+                .into_iter()
+                .chain(nodes::doubts_if_no_node_replied(self))
+                .collect()
         } else {
-            delivery::doubts(self)
+            delivery::doubts_about_arrival(self)
         };
         // A site that is permitted to be away does not count as missing, whatever else has gone
         // wrong there. So this doubt goes first, where it decides the result.
         let away = report.obstacle.as_ref().filter(|obstacle| obstacle.kind == ObstacleKind::Away);
         if let Some(away) = away.filter(|_| !doubts.is_empty()) {
-            let may_run = delivery::may_run_at_site(self, away);
-            let cause = if may_run { Cause::Stalled } else { Cause::Obstacle }(away.clone());
+            let may_run = delivery::may_run_at_away_site(self, away);
+            let cause =
+                if may_run { DoubtCause::Stalled } else { DoubtCause::Obstacle }(away.clone());
             doubts.insert(0, Doubt::Away(cause));
         }
         doubts
@@ -110,7 +114,7 @@ impl RegionEvidence<'_> {
 
     /// Returns true if the client need not wait for the region: it is known to be unreachable, and
     /// the result is accepted without it. The client still waits for a region that is only slow.
-    pub(crate) fn is_given_up(&self) -> bool {
+    pub(crate) fn need_not_wait_for_region(&self) -> bool {
         let Region { name, report, .. } = &self.region;
         let is_allowed = self.observed.allow_missing.iter().any(|pattern| allows(pattern, name));
         match &report.obstacle {
@@ -119,7 +123,7 @@ impl RegionEvidence<'_> {
         }
     }
 
-    fn has_answered(&self) -> bool {
+    fn has_any_node_replied(&self) -> bool {
         self.observed.answered.contains(self.region.name)
             || (self.region.report.is_local && self.observed.has_local_reply)
     }

@@ -11,7 +11,7 @@ use antiphon_wire::Cluster;
 use antiphon_wire::reach::{Delivery, ObstacleKind, RegionReport, Unasked};
 
 use crate::answers::Answers;
-use crate::doubt::{Cause, Doubt, Remedy};
+use crate::doubt::{Doubt, DoubtCause, DoubtRemedy};
 use crate::judge::{ClientObservations, RegionEvidence, delivery, nodes, replies};
 use crate::known::{KnownNodes, NodeListComparison, NodeListReport};
 use crate::{INTERRUPTED, Missing, MissingRegion};
@@ -51,7 +51,7 @@ struct Row {
     /// All doubts. The first of each stage decides.
     doubts: BTreeMap<Stage, Vec<Doubt>>,
     /// The remedies for the first doubt about the request, and about its companion.
-    remedies: Vec<Remedy>,
+    remedies: Vec<DoubtRemedy>,
     /// True if the region was reached, and its replies match their count.
     is_whole: bool,
     /// True if the region has nodes but no list, and none has answered a search for an agent.
@@ -154,7 +154,7 @@ impl Judgement {
             ..Self::default()
         };
         judgement.add_known(answers.known_regions());
-        if observed.has_federation_broker() {
+        if observed.runs_beside_federation_broker() {
             let note = "a Federation Broker answered: the regions behind it are not checked";
             judgement.other_notes.push(note.to_owned());
         } else {
@@ -194,7 +194,7 @@ impl Judgement {
             // A list shows which nodes have the agent, so a further ping would add nothing.
             row.is_silent &= row.comparison.is_unlisted;
             if let Some(gateway) = row.comparison.dead_sibling.clone() {
-                let doubt = Doubt::Unproven(Cause::DeadSibling(gateway), Remedy::None);
+                let doubt = Doubt::Unproven(DoubtCause::DeadSibling(gateway), DoubtRemedy::None);
                 row.doubts.insert(Stage::Lists, vec![doubt]);
             }
         }
@@ -217,7 +217,7 @@ impl Judgement {
 
     /// Marks a region as missing that has not answered the pings without a filter either.
     pub(crate) fn add_silence(&mut self, region: String) {
-        let doubts = vec![Doubt::Missing(Cause::NoNodeAnswered)];
+        let doubts = vec![Doubt::Missing(DoubtCause::NoNodeAnswered)];
         self.rows.entry(region).or_default().doubts.insert(Stage::Recheck, doubts);
     }
 
@@ -227,7 +227,7 @@ impl Judgement {
             row.unasked = Some(reason);
             // Its nodes may still run. Other commands accept that a region leaves the fabric in this way.
             if reason == Unasked::Stopped && observed.is_strict {
-                row.doubts.insert(Stage::Gateways, vec![Doubt::Missing(Cause::Stopped)]);
+                row.doubts.insert(Stage::Gateways, vec![Doubt::Missing(DoubtCause::Stopped)]);
             }
         }
     }
@@ -249,28 +249,31 @@ impl Row {
             federation: report.federation.clone(),
             ..Self::default()
         };
-        if !delivery::is_needed(evidence) {
+        if !delivery::must_reach_region(evidence) {
             return row;
         }
         if row.is_observed && !evidence.observed.is_strict {
             row.role = Role::Informative;
             row.list_report =
-                Some(NodeListReport { failed_sibling: None, ..nodes::list_report(evidence) });
+                Some(NodeListReport { failed_sibling: None, ..nodes::node_list_report(evidence) });
             return row;
         }
         let doubts = evidence.doubts();
-        let remedy = doubts.first().and_then(Doubt::remedy).filter(|_| !evidence.is_given_up());
-        row.list_report = Some(nodes::list_report(evidence));
-        row.is_silent = doubts.is_empty() && nodes::may_only_lack_agent(evidence);
-        if nodes::may_exist(evidence) {
+        let remedy =
+            doubts.first().and_then(Doubt::remedy).filter(|_| !evidence.need_not_wait_for_region());
+        row.list_report = Some(nodes::node_list_report(evidence));
+        row.is_silent = doubts.is_empty() && nodes::silence_may_mean_agent_is_missing(evidence);
+        if nodes::region_may_have_nodes(evidence) {
             row.role = Role::Addressed;
             row.remedies.extend(remedy);
-            row.is_whole = doubts.is_empty() && replies::are_proven(evidence);
+            row.is_whole = doubts.is_empty() && replies::have_all_counted_replies_arrived(evidence);
             row.doubts.insert(Stage::Gateways, doubts);
         } else {
             row.role = Role::Empty;
             // Its first node may have just connected, so the request should still get there.
-            if let [Doubt::Unproven(_, Remedy::AwaitReceipt | Remedy::Repeat), ..] = doubts[..] {
+            if let [Doubt::Unproven(_, DoubtRemedy::AwaitReceipt | DoubtRemedy::Repeat), ..] =
+                doubts[..]
+            {
                 row.remedies.extend(remedy);
             }
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::answers::Answers;
 use crate::arrivals::Arrivals;
-use crate::doubt::Remedy;
+use crate::doubt::DoubtRemedy;
 use crate::{Asker, Gateways, Judgement, Sent, Silence};
 
 /// The pause before the first question. Each further one is twice as long, up to [`PAUSE_MAX`].
@@ -95,7 +95,7 @@ impl Attempt {
     /// Listens longer after a late receipt or link. The replies of that region follow, and without them
     /// its nodes would seem not to match. They get as long again, because TCP may have to repeat them.
     pub(super) fn follow_delays(&mut self, judgement: &Judgement, now: Duration) {
-        let is_late = judgement.has_remedy(&[Remedy::AwaitReceipt, Remedy::AwaitLink]);
+        let is_late = judgement.has_remedy(&[DoubtRemedy::AwaitReceipt, DoubtRemedy::AwaitLink]);
         let is_listening = self.listen_until > self.began;
         // A link that is late again and again must not keep the client listening for ever.
         if self.is_late && !is_late && is_listening && self.extended_until < self.receipt_deadline()
@@ -111,7 +111,7 @@ impl Attempt {
         if self.silence.is_some() {
             return false;
         }
-        let lacks_trace = judgement.has_remedy(&[Remedy::Repeat]);
+        let lacks_trace = judgement.has_remedy(&[DoubtRemedy::Repeat]);
         let lacks_sibling = answers.carried() < sent.messages
             && answers.silent_siblings().any(|sibling| sibling.heard_ms.is_some());
         let is_late = self.is_late || (lacks_trace && answers.has_silent_carrier());

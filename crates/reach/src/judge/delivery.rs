@@ -7,17 +7,17 @@
 use antiphon_wire::reach::{Delivery, Obstacle, ObstacleKind};
 
 use super::{RegionEvidence, replies};
-use crate::doubt::{Cause, Doubt, Remedy};
+use crate::doubt::{Doubt, DoubtCause, DoubtRemedy};
 use crate::{Audience, RequestKind};
 
 /// The time after a region's loss in which the client waits for it, because its gateway may restart.
 const RETURN_SECONDS: u64 = 5;
 
 /// Returns true if the request has to reach the region.
-pub(crate) fn is_needed(evidence: &RegionEvidence<'_>) -> bool {
+pub(crate) fn must_reach_region(evidence: &RegionEvidence<'_>) -> bool {
     let RegionEvidence { region, observed, .. } = evidence;
-    let is_addressed =
-        region.report.delivery != Some(Delivery::NotNeeded) || lacks_messages(evidence);
+    let is_addressed = region.report.delivery != Some(Delivery::NotNeeded)
+        || has_messages_unknown_to_gateways(evidence);
     match &observed.audience {
         Audience::All | Audience::WithAgent(_) | Audience::Selected => is_addressed,
         Audience::InRegions(regions) => is_addressed && regions.contains(region.name),
@@ -29,36 +29,45 @@ pub(crate) fn is_needed(evidence: &RegionEvidence<'_>) -> bool {
 
 /// Returns true if the request has arrived. A drop outweighs a reply, because a request may consist
 /// of several messages, of which only some have arrived.
-pub(super) fn is_proven(evidence: &RegionEvidence<'_>) -> bool {
+pub(super) fn is_arrival_proven(evidence: &RegionEvidence<'_>) -> bool {
     let report = &evidence.region.report;
-    let is_confirmed = report.delivery == Some(Delivery::Confirmed) && !lacks_messages(evidence);
+    let is_confirmed =
+        report.delivery == Some(Delivery::Confirmed) && !has_messages_unknown_to_gateways(evidence);
     !matches!(report.delivery, Some(Delivery::Dropped(_)))
-        && (evidence.has_answered() || is_confirmed || report.is_local)
+        && (evidence.has_any_node_replied() || is_confirmed || report.is_local)
 }
 
 /// Returns the doubts about a request whose arrival is not proven.
-pub(super) fn doubts(evidence: &RegionEvidence<'_>) -> Vec<Doubt> {
+pub(super) fn doubts_about_arrival(evidence: &RegionEvidence<'_>) -> Vec<Doubt> {
     let report = &evidence.region.report;
     let kind = evidence.observed.kind;
-    let of_obstacle = report.obstacle.as_ref().map(|obstacle| behind_obstacle(evidence, obstacle));
+    let of_obstacle =
+        report.obstacle.as_ref().map(|obstacle| doubt_from_obstacle(evidence, obstacle));
     let of_receipt = match &report.delivery {
         Some(Delivery::Pending) if report.is_quiet && kind == RequestKind::Discovery => {
-            Doubt::Away(Cause::QuietLinks)
+            Doubt::Away(DoubtCause::QuietLinks)
         }
-        Some(Delivery::Pending) => Doubt::Unproven(Cause::NoReceipt(kind), Remedy::AwaitReceipt),
-        Some(Delivery::InDoubt) => Doubt::Unproven(Cause::NoReceipt(kind), Remedy::Repeat),
+        Some(Delivery::Pending) => {
+            Doubt::Unproven(DoubtCause::NoReceipt(kind), DoubtRemedy::AwaitReceipt)
+        }
+        Some(Delivery::InDoubt) => {
+            Doubt::Unproven(DoubtCause::NoReceipt(kind), DoubtRemedy::Repeat)
+        }
         Some(Delivery::Refused(reason) | Delivery::Dropped(reason)) => {
-            Doubt::Missing(Cause::Dropped(reason.clone()))
+            Doubt::Missing(DoubtCause::Dropped(reason.clone()))
         }
         Some(Delivery::Confirmed | Delivery::NotNeeded) | None => {
-            return of_obstacle.into_iter().chain(without_carrier(evidence)).collect();
+            return of_obstacle
+                .into_iter()
+                .chain(doubts_if_no_gateway_reports_forwarding(evidence))
+                .collect();
         }
     };
     of_obstacle.into_iter().chain([of_receipt]).collect()
 }
 
 /// Returns true if an action may have run at a site that is away, or may still do so.
-pub(super) fn may_run_at_site(evidence: &RegionEvidence<'_>, absence: &Obstacle) -> bool {
+pub(super) fn may_run_at_away_site(evidence: &RegionEvidence<'_>, absence: &Obstacle) -> bool {
     let RegionEvidence { region, answers, observed, messages } = evidence;
     if observed.kind == RequestKind::Discovery {
         return false;
@@ -78,7 +87,7 @@ pub(super) fn may_run_at_site(evidence: &RegionEvidence<'_>, absence: &Obstacle)
     }
 }
 
-fn behind_obstacle(evidence: &RegionEvidence<'_>, obstacle: &Obstacle) -> Doubt {
+fn doubt_from_obstacle(evidence: &RegionEvidence<'_>, obstacle: &Obstacle) -> Doubt {
     let RegionEvidence { region, answers, observed, .. } = evidence;
     let delivery = &region.report.delivery;
     let is_dropped = matches!(delivery, Some(Delivery::Dropped(_)));
@@ -87,7 +96,7 @@ fn behind_obstacle(evidence: &RegionEvidence<'_>, obstacle: &Obstacle) -> Doubt 
     let may_be_on_its_way = matches!(delivery, Some(Delivery::Pending | Delivery::InDoubt))
         || (is_dropped && obstacle.since.is_some());
     let may_run = may_be_on_its_way && observed.kind != RequestKind::Discovery;
-    let cause = if may_run { Cause::Stalled } else { Cause::Obstacle }(obstacle.clone());
+    let cause = if may_run { DoubtCause::Stalled } else { DoubtCause::Obstacle }(obstacle.clone());
     let may_return = obstacle.kind == ObstacleKind::Suspect
         || obstacle.since.is_some_and(|since| region.unix.abs_diff(since) <= RETURN_SECONDS);
     let is_lost = obstacle.kind == ObstacleKind::Blocked && obstacle.since.is_some();
@@ -96,35 +105,35 @@ fn behind_obstacle(evidence: &RegionEvidence<'_>, obstacle: &Obstacle) -> Doubt 
     } else if is_lost && answers.are_all_starting() {
         // A gateway that is starting has not dialled the region yet, so the region may only seem
         // lost. A sibling that does not answer the client may have carried the request meanwhile.
-        Doubt::Unproven(cause, Remedy::AwaitLink)
+        Doubt::Unproven(cause, DoubtRemedy::AwaitLink)
     } else {
         Doubt::Missing(cause)
     }
 }
 
 /// Returns the doubts for a request that the answering gateways have not carried, or only in part.
-fn without_carrier(
+fn doubts_if_no_gateway_reports_forwarding(
     RegionEvidence { region, answers, observed, .. }: &RegionEvidence<'_>,
 ) -> Vec<Doubt> {
     if observed.mute_gateway.is_some() {
-        let about_answers = [replies::broker_fault, replies::overdue_gateway];
+        let about_answers = [replies::doubt_from_broker_fault, replies::doubt_from_overdue_gateway];
         let doubts = about_answers.iter().filter_map(|doubt| doubt(&region.report));
         return doubts.chain([Doubt::Predicted]).collect();
     }
     let cause = match answers.silent_siblings().next() {
-        Some(sibling) => Cause::SilentSibling(sibling.gateway.clone()),
+        Some(sibling) => DoubtCause::SilentSibling(sibling.gateway.clone()),
         // Choria's Federation Broker may have carried the request, and it sends no receipts.
-        None if observed.has_federation_broker() => return vec![Doubt::Predicted],
+        None if observed.runs_beside_federation_broker() => return vec![Doubt::Predicted],
         // Gateways forget the earlier batches of a long job, for example when they restart. The
         // command names the nodes that have not replied in any case.
         None if observed.kind == RequestKind::Batches => return Vec::new(),
-        None => Cause::NoRecord,
+        None => DoubtCause::NoRecord,
     };
-    vec![Doubt::Unproven(cause, Remedy::Repeat)]
+    vec![Doubt::Unproven(cause, DoubtRemedy::Repeat)]
 }
 
 /// Returns true if some of the messages for the region are unknown to all gateways that answered.
-fn lacks_messages(
+fn has_messages_unknown_to_gateways(
     RegionEvidence { region, answers, observed, messages }: &RegionEvidence<'_>,
 ) -> bool {
     // Each message of a federated client is for one region, so only those for this region count.

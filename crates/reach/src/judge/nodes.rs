@@ -11,31 +11,31 @@ use antiphon_wire::reach::{Count, Nodes};
 
 use super::RegionEvidence;
 use crate::Audience;
-use crate::doubt::{Cause, Doubt, Remedy};
+use crate::doubt::{Doubt, DoubtCause, DoubtRemedy};
 use crate::known::{FailedSibling, NodeListReport};
 
 /// Returns true if the region may have nodes.
 ///
 /// A region that is reported as empty still may, if it has disconnected nodes. A new node announces
 /// its start, but a known one reconnects without notice, and may have done so since the last poll.
-pub(crate) fn may_exist(evidence: &RegionEvidence<'_>) -> bool {
+pub(crate) fn region_may_have_nodes(evidence: &RegionEvidence<'_>) -> bool {
     let RegionEvidence { region, observed, .. } = evidence;
     region.report.nodes != Nodes::Absent
         || region.report.disconnected > 0
         || region.lists_connected_nodes()
-        || evidence.has_answered()
+        || evidence.has_any_node_replied()
         || observed.is_strict
 }
 
 /// Returns true if the region is silent in a search for an agent, although it has nodes.
-pub(crate) fn may_only_lack_agent(evidence: &RegionEvidence<'_>) -> bool {
+pub(crate) fn silence_may_mean_agent_is_missing(evidence: &RegionEvidence<'_>) -> bool {
     evidence.observed.audience.agent().is_some()
         && evidence.region.nodes() == Nodes::Present
-        && !evidence.has_answered()
+        && !evidence.has_any_node_replied()
 }
 
 /// Returns the gateways' reports on the region's node list, for the comparison with the replies.
-pub(crate) fn list_report(
+pub(crate) fn node_list_report(
     RegionEvidence { region, answers, observed, .. }: &RegionEvidence<'_>,
 ) -> NodeListReport {
     let report = &region.report;
@@ -56,22 +56,30 @@ pub(crate) fn list_report(
 
 /// Returns the doubts about a region that has received the request, if none of its nodes has
 /// replied.
-pub(super) fn doubts(evidence: &RegionEvidence<'_>) -> impl Iterator<Item = Doubt> {
-    let doubts = (!evidence.has_answered()).then(|| [wrong_clock(evidence), silence(evidence)]);
+pub(super) fn doubts_if_no_node_replied(
+    evidence: &RegionEvidence<'_>,
+) -> impl Iterator<Item = Doubt> {
+    let doubts = (!evidence.has_any_node_replied())
+        .then(|| [doubt_from_clock_skew(evidence), doubt_if_a_reply_was_expected(evidence)]);
     doubts.into_iter().flatten().flatten()
 }
 
 /// Returns a doubt if the clocks differ so much that nodes discard the request as expired.
-fn wrong_clock(RegionEvidence { region, observed, .. }: &RegionEvidence<'_>) -> Option<Doubt> {
+fn doubt_from_clock_skew(
+    RegionEvidence { region, observed, .. }: &RegionEvidence<'_>,
+) -> Option<Doubt> {
     let clock = region.report.clock?;
     let ahead = clock.earliest.saturating_sub(region.unix);
     let offset = Duration::from_secs(ahead.max(region.unix.saturating_sub(clock.latest)));
-    let cause = if ahead > 0 { Cause::ClockAhead(offset) } else { Cause::ClockBehind(offset) };
-    (offset >= observed.ttl).then_some(Doubt::Unproven(cause, Remedy::None))
+    let cause =
+        if ahead > 0 { DoubtCause::ClockAhead(offset) } else { DoubtCause::ClockBehind(offset) };
+    (offset >= observed.ttl).then_some(Doubt::Unproven(cause, DoubtRemedy::None))
 }
 
 /// Returns a doubt if at least one node should have answered.
-fn silence(RegionEvidence { region, observed, .. }: &RegionEvidence<'_>) -> Option<Doubt> {
+fn doubt_if_a_reply_was_expected(
+    RegionEvidence { region, observed, .. }: &RegionEvidence<'_>,
+) -> Option<Doubt> {
     let must_answer = match observed.audience {
         Audience::All => true,
         Audience::WithAgent(_) => region.lists_connected_nodes() || region.report.has_agent,
@@ -80,9 +88,11 @@ fn silence(RegionEvidence { region, observed, .. }: &RegionEvidence<'_>) -> Opti
     match must_answer.then(|| region.nodes())? {
         Nodes::Absent => None,
         Nodes::Unknown => Some(Doubt::MayBeEmpty),
-        Nodes::Present if region.report.is_local => Some(Doubt::Missing(Cause::NoNodeAnswered)),
+        Nodes::Present if region.report.is_local => {
+            Some(Doubt::Missing(DoubtCause::NoNodeAnswered))
+        }
         // Receipts have a connection of their own, so they overtake replies on a congested link.
         // The replies may therefore still arrive.
-        Nodes::Present => Some(Doubt::Late(Cause::NoNodeAnswered)),
+        Nodes::Present => Some(Doubt::Late(DoubtCause::NoNodeAnswered)),
     }
 }

@@ -7,7 +7,7 @@ use antiphon_wire::Cluster;
 use antiphon_wire::reach::Unasked;
 
 use super::{Access, Judgement, Role, Row, Stage};
-use crate::doubt::{Doubt, Remedy};
+use crate::doubt::{Doubt, DoubtRemedy};
 use crate::known::NodeListReports;
 use crate::{MissedNodes, Missing};
 
@@ -139,19 +139,19 @@ impl Judgement {
     }
 
     /// Returns true if one of these remedies may resolve the doubt about some region.
-    pub(crate) fn has_remedy(&self, remedies: &[Remedy]) -> bool {
+    pub(crate) fn has_remedy(&self, remedies: &[DoubtRemedy]) -> bool {
         self.rows.values().flat_map(|row| &row.remedies).any(|remedy| remedies.contains(remedy))
     }
 
     /// Returns true if the same discovery may have a better result.
     pub(crate) fn is_worth_repeating(&self) -> bool {
-        self.has_remedy(&[Remedy::Repeat, Remedy::AwaitLink, Remedy::AwaitReplies])
-            && !self.has_remedy(&[Remedy::None])
+        self.has_remedy(&[DoubtRemedy::Repeat, DoubtRemedy::AwaitLink, DoubtRemedy::AwaitReplies])
+            && !self.has_remedy(&[DoubtRemedy::None])
     }
 
     /// Returns the regions whose replies, or their count, may be on their way.
     pub(crate) fn awaited_regions(&self) -> BTreeSet<String> {
-        self.regions(|row| row.remedies.contains(&Remedy::AwaitReplies))
+        self.regions(|row| row.remedies.contains(&DoubtRemedy::AwaitReplies))
     }
 
     /// Returns the regions that were reached, and whose replies match their count.
@@ -180,7 +180,7 @@ impl Judgement {
         let mut missing = Missing::default();
         for (name, row) in &self.rows {
             if let Some(doubt) = row.first_doubt(stage) {
-                doubt.add_to(&mut missing, name);
+                doubt.list_region_as_missing_or_away(&mut missing, name);
             }
         }
         missing

@@ -28,7 +28,7 @@ fn loss_that_only_a_starting_gateway_reports_is_waited_out() {
 
         let judgement = Judgement::new(&answers, &observed, 1);
         assert_eq!(judgement.missing().regions.len(), 1);
-        assert_eq!(judgement.has_remedy(&[Remedy::AwaitLink]), !is_ready);
+        assert_eq!(judgement.has_remedy(&[DoubtRemedy::AwaitLink]), !is_ready);
     }
 }
 
@@ -68,11 +68,11 @@ fn row_keeps_every_cause_and_the_first_is_reported() {
 
     let judgement = Judgement::new(&answers, &ClientObservations::default(), 1);
 
-    let split = Cause::Reported("its broker cluster is split".to_owned());
+    let split = DoubtCause::Reported("its broker cluster is split".to_owned());
     let expected = [
-        Doubt::Unproven(split, Remedy::None),
-        Doubt::Unproven(Cause::NoCount(None), Remedy::AwaitReplies),
-        Doubt::Late(Cause::NoNodeAnswered),
+        Doubt::Unproven(split, DoubtRemedy::None),
+        Doubt::Unproven(DoubtCause::NoCount(None), DoubtRemedy::AwaitReplies),
+        Doubt::Late(DoubtCause::NoNodeAnswered),
     ];
     assert_eq!(judgement.rows["us"].doubts[&Stage::Gateways], expected);
     assert_eq!(judgement.missing().regions[0].reason, "in doubt: its broker cluster is split");
