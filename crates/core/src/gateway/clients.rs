@@ -32,7 +32,7 @@ impl Gateway {
             self.settle();
             actions.append(&mut self.actions);
         }
-        let answer = Box::new(self.reach(&question, now));
+        let answer = Box::new(self.answer_reach_question(&question, now));
         actions.push(Action::AnswerClient { reply_to, question, answer });
         actions
     }

@@ -38,7 +38,7 @@ impl World {
             .slots()
             .filter(|slot| self.config(*slot).region == asked.region && self.is_healthy(*slot));
         let gateways = hosts.filter_map(|slot| self.gateway(slot));
-        gateways.map(|(gateway, now)| gateway.reach(&question, now)).collect()
+        gateways.map(|(gateway, now)| gateway.answer_reach_question(&question, now)).collect()
     }
 
     /// Returns the regions for which a gateway confirms a request, and has no doubt.

@@ -44,7 +44,7 @@ const ESTIMATED_TRIP_MAX: Duration = Duration::from_secs(3);
 impl Gateway {
     /// Answers a client's question. The work grows with the number of gateways, not with that of nodes.
     #[must_use]
-    pub fn reach(&self, question: &ReachQuestion, now: Now) -> ReachAnswer {
+    pub fn answer_reach_question(&self, question: &ReachQuestion, now: Now) -> ReachAnswer {
         let request = question.request.as_str();
         let mut evidence = self.ledger.account().records().evidence(request);
         // Further copies of the request are still waiting to be sent. The receipts for earlier
@@ -53,7 +53,7 @@ impl Gateway {
             let delivery = evidence.deliveries.entry(region).or_insert(Delivery::Pending);
             *delivery = Delivery::Pending.max(delivery.clone());
         }
-        AnswerBuilder { gateway: self, question, evidence, now }.answer()
+        ReachAnswerBuilder { gateway: self, question, evidence, now }.build()
     }
 
     /// Returns true if this gateway has a record of the request.
@@ -64,15 +64,15 @@ impl Gateway {
 }
 
 /// The inputs of one answer.
-struct AnswerBuilder<'a> {
+struct ReachAnswerBuilder<'a> {
     gateway: &'a Gateway,
     question: &'a ReachQuestion,
     evidence: Evidence<'a>,
     now: Now,
 }
 
-impl AnswerBuilder<'_> {
-    fn answer(&self) -> ReachAnswer {
+impl ReachAnswerBuilder<'_> {
+    fn build(&self) -> ReachAnswer {
         let Self { gateway, question, .. } = *self;
         let mut answer = ReachAnswer {
             sequence: question.sequence,
@@ -80,8 +80,8 @@ impl AnswerBuilder<'_> {
             region: Some(gateway.region().to_string()),
             is_ready: gateway.is_ready() && self.is_forwarded_here(),
             carried: self.evidence.carried,
-            receipt_wait_ms: millis(self.receipt_wait()),
-            siblings: self.siblings(),
+            receipt_wait_ms: millis(self.time_to_wait_for_receipts()),
+            siblings: self.siblings_with_last_heard(),
             attendance: gateway.counting.attendance_by_region(question, gateway.view()),
             ..ReachAnswer::default()
         };
@@ -89,10 +89,10 @@ impl AnswerBuilder<'_> {
         let mut views = gateway.overview().region_views();
         views.retain(|view| !never_joined.contains(&view.region));
         if self.is_federated() {
-            self.add_federated(&views, &mut answer);
-        } else if self.leaves_region() {
+            self.add_regions_named_by_federated_client(&views, &mut answer);
+        } else if self.is_forwarded_here_or_by_sibling() {
             for view in views.iter().filter(|view| view.gateways > 0 && self.is_destination(view)) {
-                answer.regions.insert(view.region.to_string(), self.report(view));
+                answer.regions.insert(view.region.to_string(), self.region_report(view));
             }
             // A gateway that knows no other region must not look like a complete fabric. If it has
             // lost its stored state, it has no record that any of the listed regions has joined.
@@ -105,11 +105,13 @@ impl AnswerBuilder<'_> {
             };
             answer.is_cut_off = expects_others && views.iter().all(|view| view.ours);
         }
-        if self.is_observed_search() {
+        if self.is_search_in_observed_collective() {
             let local = views.iter().filter(|view| view.ours || view.native);
-            let unreported = local.filter(|it| !answer.regions.contains_key(it.region.as_str()));
-            answer.observed_regions =
-                unreported.map(|view| (view.region.to_string(), self.report(view))).collect();
+            let unreported =
+                local.filter(|view| !answer.regions.contains_key(view.region.as_str()));
+            answer.observed_regions = unreported
+                .map(|view| (view.region.to_string(), self.region_report(view)))
+                .collect();
         }
         for site in gateway.view().quiet_sites() {
             if let Some(report) = answer.regions.get_mut(site.as_str()) {
@@ -121,11 +123,12 @@ impl AnswerBuilder<'_> {
         answer.other_regions = others.map(ToString::to_string).collect();
         // Export rules cannot exclude a natively joined region, because requests reach its broker
         // without passing a gateway.
-        let excluded = views
-            .iter()
-            .filter(|view| !view.ours && !view.native && self.is_excluded(&view.region));
+        let excluded = views.iter().filter(|view| {
+            !view.ours && !view.native && self.is_excluded_by_export_policy(&view.region)
+        });
         answer.excluded_regions = excluded.map(|view| view.region.to_string()).collect();
-        let reasons = views.iter().filter_map(|view| Some((&view.region, self.unasked(view)?)));
+        let reasons =
+            views.iter().filter_map(|view| Some((&view.region, self.reason_not_sent_to(view)?)));
         answer.unasked = reasons
             .chain(never_joined.iter().map(|region| (region, Unasked::NeverJoined)))
             .filter(|(region, _)| !answer.regions.contains_key(region.as_str()))
@@ -135,7 +138,7 @@ impl AnswerBuilder<'_> {
     }
 
     /// Returns true if this gateway or a sibling is meant to forward the collective.
-    fn leaves_region(&self) -> bool {
+    fn is_forwarded_here_or_by_sibling(&self) -> bool {
         let Self { gateway, question, .. } = *self;
         self.is_forwarded_here()
             || gateway.rules.leaves_to_sibling(&question.collective, gateway.view())
@@ -143,7 +146,7 @@ impl AnswerBuilder<'_> {
 
     /// Returns true for a search in a collective that this gateway only observes. Such a search
     /// still reaches the nodes on our broker, so the client can still use their node list.
-    fn is_observed_search(&self) -> bool {
+    fn is_search_in_observed_collective(&self) -> bool {
         let Self { gateway, question, .. } = *self;
         question.scope.is_some()
             && !self.is_federated()
@@ -153,7 +156,7 @@ impl AnswerBuilder<'_> {
 
     /// Returns the reason why the request is not sent to a region, or `None` if the region may
     /// receive it without a gateway.
-    fn unasked(&self, view: &RegionView) -> Option<Unasked> {
+    fn reason_not_sent_to(&self, view: &RegionView) -> Option<Unasked> {
         let Self { gateway, question, .. } = *self;
         if self.is_federated() {
             if !self.is_forwarded_here() {
@@ -166,11 +169,11 @@ impl AnswerBuilder<'_> {
         } else if view.ours || view.native {
             return None;
         }
-        Some(if let Some(reason) = self.lack_of_collective(view) {
+        Some(if let Some(reason) = self.reason_region_lacks_collective(view) {
             reason
-        } else if self.is_excluded(&view.region) {
+        } else if self.is_excluded_by_export_policy(&view.region) {
             Unasked::ExportRule
-        } else if self.leaves_region() {
+        } else if self.is_forwarded_here_or_by_sibling() {
             // No gateway there offers to take the request. If the region is not lost, its gateways
             // only observe, and so do not advertise their broker.
             if view.is_lost() { Unasked::Stopped } else { Unasked::Observed }
@@ -182,7 +185,7 @@ impl AnswerBuilder<'_> {
     }
 
     /// Returns why a region takes no requests in the collective, if that is known.
-    fn lack_of_collective(&self, view: &RegionView) -> Option<Unasked> {
+    fn reason_region_lacks_collective(&self, view: &RegionView) -> Option<Unasked> {
         let collective = &self.question.collective;
         let has = |names: &[String]| names.iter().any(|name| name == collective.as_str());
         // The view leaves out the offers of gateways that have shut down cleanly. If no gateway is
@@ -190,9 +193,12 @@ impl AnswerBuilder<'_> {
         let database = self.gateway.adverts.database();
         let gateways = database.gateways_of(&view.region).filter(|_| view.gateways == 0);
         let last: Vec<_> = gateways.filter_map(|gateway| database.offer(gateway)).collect();
-        if has(&view.collectives) || last.iter().any(|it| it.collectives.contains(collective)) {
+        if has(&view.collectives) || last.iter().any(|offer| offer.collectives.contains(collective))
+        {
             None
-        } else if has(&view.observed) || last.iter().any(|it| it.observed.contains(collective)) {
+        } else if has(&view.observed)
+            || last.iter().any(|offer| offer.observed.contains(collective))
+        {
             Some(Unasked::Observed)
         } else {
             (!last.is_empty() || !self.may_have_collective(view)).then_some(Unasked::NotExported)
@@ -214,7 +220,11 @@ impl AnswerBuilder<'_> {
     }
 
     /// Adds the regions that a federated client has named.
-    fn add_federated(&self, views: &[RegionView], answer: &mut ReachAnswer) {
+    fn add_regions_named_by_federated_client(
+        &self,
+        views: &[RegionView],
+        answer: &mut ReachAnswer,
+    ) {
         // A gateway that observes any collective leaves all federated requests to Choria's
         // Federation Broker.
         if self.gateway.rules.observes_any(&self.gateway.config) {
@@ -231,14 +241,14 @@ impl AnswerBuilder<'_> {
         for view in views {
             if named.remove(&view.region) && self.is_destination(view) {
                 let carried = Some(self.evidence.units.get(&view.region).copied().unwrap_or(0));
-                let report = RegionReport { carried, ..self.report(view) };
+                let report = RegionReport { carried, ..self.region_report(view) };
                 answer.regions.insert(view.region.to_string(), report);
             }
         }
         // The remaining regions are configured, but unknown to the fabric. They must count as
         // missing.
         for region in named {
-            let obstacle = Some(blocked("it is not in the fabric"));
+            let obstacle = Some(blocked_obstacle("it is not in the fabric"));
             let report = RegionReport { obstacle, ..RegionReport::default() };
             answer.regions.insert(region.to_string(), report);
         }
@@ -246,7 +256,8 @@ impl AnswerBuilder<'_> {
 
     /// Returns true if a region may have the collective, and our rules let the command go there.
     fn is_destination(&self, view: &RegionView) -> bool {
-        self.may_have_collective(view) && (view.ours || !self.is_excluded(&view.region))
+        self.may_have_collective(view)
+            && (view.ours || !self.is_excluded_by_export_policy(&view.region))
     }
 
     fn may_have_collective(&self, view: &RegionView) -> bool {
@@ -254,7 +265,8 @@ impl AnswerBuilder<'_> {
         // relay only recent adverts, so it may have the region's topology without its offer. Assume
         // that such a region has the collective, so that the client reports it as missing.
         let database = self.gateway.adverts.database();
-        let has_offer = database.gateways_of(&view.region).any(|it| database.offer(it).is_some());
+        let has_offer =
+            database.gateways_of(&view.region).any(|gateway| database.offer(gateway).is_some());
         let is_unknown = (view.usable == 0 || !has_offer)
             && view.collectives.is_empty()
             && view.observed.is_empty();
@@ -262,7 +274,7 @@ impl AnswerBuilder<'_> {
         is_unknown || view.collectives.iter().any(|name| name == collective)
     }
 
-    fn is_excluded(&self, region: &RegionId) -> bool {
+    fn is_excluded_by_export_policy(&self, region: &RegionId) -> bool {
         let ReachQuestion { collective, intent, .. } = self.question;
         let request = PolicyRequest {
             direction: Direction::Export,
@@ -282,10 +294,10 @@ impl AnswerBuilder<'_> {
             || matches!(policy.judge(&request), Verdict::Ruled(Effect::Deny, _))
     }
 
-    fn report(&self, view: &RegionView) -> RegionReport {
+    fn region_report(&self, view: &RegionView) -> RegionReport {
         let mut report = RegionReport {
             is_local: (view.ours || view.native) && !self.is_federated(),
-            clock: self.clock(view),
+            clock: self.gateway_clock_range(view),
             ..RegionReport::default()
         };
         if let Some(scope) = self.question.scope.as_ref().filter(|_| view.ours && report.is_local) {
@@ -293,7 +305,7 @@ impl AnswerBuilder<'_> {
             report.tallies.extend(tally.map(|tally| (self.gateway.me.gateway.to_string(), tally)));
             report.lost_sibling = view.troubles.lost_gateways.first().map(ToString::to_string);
         }
-        report.federation = self.federation_for_agent_recheck(&view.region);
+        report.federation = self.federation_name_to_repeat_agent_search(&view.region);
         if !report.is_local {
             report.tallies = self.gateway.counting.tallies(self.question, &view.region, self.now);
             report.early_tallies = self.gateway.counting.tallies_sent_with_attendance(
@@ -301,8 +313,10 @@ impl AnswerBuilder<'_> {
                 &view.region,
                 self.now,
             );
-            report.obstacle = self.obstacle(view).or_else(|| self.earlier_absence(&view.region));
-            report.delivery = self.delivery(&view.region);
+            report.obstacle = self
+                .absence_or_halt_obstacle(view)
+                .or_else(|| self.obstacle_if_site_was_away(&view.region));
+            report.delivery = self.delivery_status_for(&view.region);
             report.count = self.gateway.counting.count(
                 self.question,
                 &view.region,
@@ -338,7 +352,7 @@ impl AnswerBuilder<'_> {
 
     /// Returns the federation name by which the client can repeat its search for an agent in this
     /// region alone.
-    fn federation_for_agent_recheck(&self, region: &RegionId) -> Option<Cluster> {
+    fn federation_name_to_repeat_agent_search(&self, region: &RegionId) -> Option<Cluster> {
         let Self { gateway, question, .. } = *self;
         if question.wanted_agent.is_none()
             || question.scope.is_none()
@@ -350,7 +364,7 @@ impl AnswerBuilder<'_> {
         name.as_str().parse().ok()
     }
 
-    fn delivery(&self, region: &RegionId) -> Option<Delivery> {
+    fn delivery_status_for(&self, region: &RegionId) -> Option<Delivery> {
         if let Some(delivery) = self.evidence.deliveries.get(region) {
             return Some(delivery.clone());
         }
@@ -365,7 +379,7 @@ impl AnswerBuilder<'_> {
         Some(elsewhere)
     }
 
-    fn obstacle(&self, view: &RegionView) -> Option<Obstacle> {
+    fn absence_or_halt_obstacle(&self, view: &RegionView) -> Option<Obstacle> {
         if view.is_away() || view.is_lost() {
             let kind = if view.is_away() {
                 ObstacleKind::Away
@@ -381,12 +395,12 @@ impl AnswerBuilder<'_> {
         let is_halted = halts.stops_collective(self.question.collective.as_str()).is_some()
             || halts.stops_caller(&self.question.intent.caller).is_some()
             || halts.stops_pair(self.gateway.region(), &view.region).is_some();
-        is_halted.then(|| blocked("requests are halted: an operator can lift the halt"))
+        is_halted.then(|| blocked_obstacle("requests are halted: an operator can lift the halt"))
     }
 
     /// Returns the obstacle for a site that has returned since its discovery was dropped. Without it,
     /// that drop would count as a loss, and the command would fail.
-    fn earlier_absence(&self, site: &RegionId) -> Option<Obstacle> {
+    fn obstacle_if_site_was_away(&self, site: &RegionId) -> Option<Obstacle> {
         let is_skipped =
             self.gateway.counting.was_dropped_for_away_site(&self.question.request, site, self.now);
         is_skipped.then(|| Obstacle {
@@ -396,7 +410,7 @@ impl AnswerBuilder<'_> {
         })
     }
 
-    fn clock(&self, view: &RegionView) -> Option<ClockRange> {
+    fn gateway_clock_range(&self, view: &RegionView) -> Option<ClockRange> {
         let Gateway { adverts, fabric, .. } = self.gateway;
         let gateways = adverts.database().gateways_of(&view.region);
         let live = gateways
@@ -412,7 +426,7 @@ impl AnswerBuilder<'_> {
         })
     }
 
-    fn siblings(&self) -> Vec<Sibling> {
+    fn siblings_with_last_heard(&self) -> Vec<Sibling> {
         let lost = self.gateway.troubles(self.gateway.region()).lost_gateways;
         let mut heard: BTreeMap<_, _> = lost.iter().map(|gateway| (gateway, None)).collect();
         heard.extend(self.gateway.siblings.heard_at().map(|(gateway, at)| (gateway, Some(at))));
@@ -423,7 +437,7 @@ impl AnswerBuilder<'_> {
         heard.into_iter().map(sibling).collect()
     }
 
-    fn receipt_wait(&self) -> Duration {
+    fn time_to_wait_for_receipts(&self) -> Duration {
         let Gateway { peers, config, .. } = self.gateway;
         let links = peers.values().filter_map(|peer| peer.line().rtt());
         // A site's own links show nothing about the latency beyond its hub, so routes count too.
@@ -434,7 +448,7 @@ impl AnswerBuilder<'_> {
     }
 }
 
-fn blocked(cause: &str) -> Obstacle {
+fn blocked_obstacle(cause: &str) -> Obstacle {
     Obstacle { kind: ObstacleKind::Blocked, since: None, cause: cause.to_owned() }
 }
 

@@ -13,7 +13,7 @@ pub(super) fn ask(bench: &Bench, federations: &[&str]) -> ReachAnswer {
 }
 
 pub(super) fn ask_about(bench: &Bench, request: Bytes, federations: &[&str]) -> ReachAnswer {
-    bench.gateway.reach(&question(request, federations), bench.now())
+    bench.gateway.answer_reach_question(&question(request, federations), bench.now())
 }
 
 pub(super) fn question(request: Bytes, federations: &[&str]) -> ReachQuestion {

@@ -365,7 +365,7 @@ fn ask_for_attendance(bench: &mut Bench) -> ReachAnswer {
     let question =
         ReachQuestion { listen_ms: Some(2000), scope, wants_attendance: true, ..question };
     bench.handle(Event::ClientAsked { question: question.clone().into(), reply_to: String::new() });
-    bench.gateway.reach(&question, bench.now())
+    bench.gateway.answer_reach_question(&question, bench.now())
 }
 
 #[test]
