@@ -47,7 +47,7 @@ pub(crate) struct Nodes {
     list: Mutex<NodeList>,
     file: Option<NodesFile>,
     first_copy: Mutex<FirstCopy>,
-    /// See [`NodeList::revision`].
+    /// See [`NodeList::summary_revision`].
     revision: watch::Sender<u64>,
 }
 

@@ -71,7 +71,7 @@ pub struct NodeList {
     sources: BTreeMap<GatewayId, Source>,
     /// A number that grows with each change of a node.
     version: u64,
-    /// See [`Self::revision`].
+    /// See [`Self::summary_revision`].
     revision: u64,
     review_at: Option<Duration>,
     /// The number of the reading that began last.

@@ -50,7 +50,7 @@ pub(crate) enum DoubtRemedy {
     None,
 }
 
-/// The cause of a doubt. [`Cause::text`] describes each.
+/// The cause of a doubt. [`DoubtCause::text_for_user`] describes each.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum DoubtCause {
     Obstacle(Obstacle),

@@ -222,7 +222,8 @@ impl KnownNodes {
     }
 
     /// Begins to fetch the names of the regions whose tallies differ from their replies, except for
-    /// those whose replies are `awaited`. Gives up fetches that have made no progress within `patience`.
+    /// those whose replies are `awaited`. Gives up fetches that have made no progress within
+    /// `timeout`.
     pub(crate) fn start_fetching_missing_names(
         &mut self,
         list_reports: &NodeListReports<'_>,

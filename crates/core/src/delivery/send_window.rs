@@ -50,7 +50,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 #[derive(Debug, Default)]
 pub(crate) struct SendWindow {
     frames: VecDeque<FrameInFlight>,
-    /// The bytes of all `flights`.
+    /// The bytes of all `frames`.
     in_flight: u64,
     /// The total weight of the express frames in flight that were sent beyond the window.
     beyond_window: u64,

@@ -134,9 +134,9 @@ impl SessionSender {
         Ok(())
     }
 
-    /// Handles the receiver's answer to [`Outbox::open`]. Returns the frames to send again, in
-    /// order, or `None` if the receiver does not know the epoch. The caller must then call
-    /// [`Outbox::abandon`].
+    /// Handles the receiver's answer to [`Self::open_message`]. Returns the frames to send again,
+    /// in order, or `None` if the receiver does not know the epoch. The caller must then call
+    /// [`Self::abandon_epoch`].
     pub(crate) fn on_session_accepted(
         &mut self,
         accept: Accept,
@@ -259,14 +259,14 @@ impl SessionReceiver {
         self.ack_due.get_or_insert(due);
     }
 
-    /// Returns the latest time at which [`Inbox::ack`] should be sent. Unlike [`Inbox::next_ack`],
-    /// it ignores whether the sender is short of credit.
+    /// Returns the latest time at which [`Self::take_ack`] should be sent. Unlike
+    /// [`Self::next_ack_at`], it ignores whether the sender is short of credit.
     pub(crate) fn ack_deadline(&self) -> Option<Duration> {
         self.ack_due
     }
 
-    /// Returns the time when [`Inbox::ack`] should be sent: at once if waiting would slow down the
-    /// sender.
+    /// Returns the time when [`Self::take_ack`] should be sent: at once if waiting would slow down
+    /// the sender.
     pub(crate) fn next_ack_at(&self, now: Duration) -> Option<Duration> {
         self.ack_due.map(|due| if self.is_ack_urgent() { due.min(now) } else { due })
     }

@@ -74,8 +74,8 @@ pub(crate) trait Replica {
 
 type ReplicaMessage<R> = ComparisonMessage<<R as Replica>::Key, <R as Replica>::Entry>;
 
-/// The state of the comparison with one peer. Call [`Self::poll`] after each change, to get the
-/// messages to send.
+/// The state of the comparison with one peer. Call [`Self::take_due_messages`] after each change,
+/// to get the messages to send.
 #[derive(Debug)]
 pub(crate) struct PeerComparison<K> {
     peer: PeerSyncState,
@@ -194,7 +194,8 @@ impl<K: Clone + Ord> PeerComparison<K> {
         }
     }
 
-    /// Handles a message. Returns the entries in it, for which [`Self::on_merged`] must follow.
+    /// Handles a message. Returns the entries in it, for which [`Self::on_entries_merged`] must
+    /// follow.
     pub(crate) fn on_message<E>(
         &mut self,
         message: ComparisonMessage<K, E>,
@@ -266,7 +267,7 @@ impl<K: Clone + Ord> PeerComparison<K> {
         messages
     }
 
-    /// Returns when [`Self::poll`] next has work, if nothing happens before.
+    /// Returns when [`Self::take_due_messages`] next has work, if nothing happens before.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         let waits = self.is_summary_or_offer_pending() || !self.requested_by_peer.is_empty();
         let retry = self.missing.values().filter_map(|entries| entries.retry_at).min();

@@ -69,7 +69,7 @@ pub(crate) struct Roster {
     roles: RegionRoles,
     /// The start of an outage in which this hub has lost all its sites, since 1970-01-01 UTC.
     outage_start: Option<Duration>,
-    /// The time at which [`Self::review`] is due, even if no route changes.
+    /// The time at which [`Self::recompute_absences`] is due, even if no route changes.
     recompute_at: Option<Duration>,
 }
 

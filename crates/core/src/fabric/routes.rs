@@ -94,7 +94,7 @@ impl Routes {
 
     /// Updates the graph with the new topology adverts of some gateways. Returns true if the graph
     /// has changed. Returns `None` if it has to be built again from all adverts: see
-    /// [`Self::update`].
+    /// [`Self::replace_graph`].
     pub(crate) fn apply_topology_changes<'a>(
         &mut self,
         topologies: impl Iterator<Item = GatewayTopology<'a>>,
@@ -148,7 +148,7 @@ impl Routes {
         all
     }
 
-    /// Returns the same routes as [`Self::table`], if they have been computed.
+    /// Returns the same routes as [`Self::get_or_compute_table`], if they have been computed.
     pub(crate) fn peek(&self, origin: &RegionId) -> Option<&Table> {
         self.tables.get(&self.graph.origin(origin)).map(|kept| &kept.table)
     }

@@ -2,9 +2,9 @@
 //! each hop.
 //!
 //! A probe travels on the control connections, but every gateway chooses the next hop as for a
-//! frame, with [`next_step`](crate::fabric::routes). Several probes are sent at once, and each
-//! turns around one gateway later than the one before. If a probe is lost, because a gateway is
-//! dead or does not know probes, the shorter ones still show how far the route works.
+//! frame, with [`next_routing_step`](crate::fabric::routes). Several probes are sent at once, and
+//! each turns around one gateway later than the one before. If a probe is lost, because a gateway
+//! is dead or does not know probes, the shorter ones still show how far the route works.
 //!
 //! Cost: queues on the data connections are reported, but the probe does not wait in them. The
 //! report of each hop is trusted.

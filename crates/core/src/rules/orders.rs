@@ -68,7 +68,7 @@ use crate::{
     },
 };
 
-/// Limit on the orders in one quota, in bytes. See `OrderQuota` in [`matter`].
+/// Limit on the orders in one quota, in bytes. See `StorageQuotaKey` in [`matter`].
 const QUOTA_BYTES_MAX: usize = 8 << 20;
 /// Limit on all followed orders, and separately on all others, in bytes. The orders of our own
 /// region may exceed it.
@@ -88,8 +88,8 @@ pub(crate) struct OrderStore {
     sites: Sites,
     by_target: BTreeMap<Stop, OrdersOfTarget>,
     forwarding: Forwarding,
-    /// The time of the last [`Self::review`], since 1970-01-01 UTC. The fields below are the
-    /// results of that call.
+    /// The time of the last [`Self::recompute_active_orders`], since 1970-01-01 UTC. The fields
+    /// below are the results of that call.
     unix: Duration,
     active: ActiveOrders,
     /// The checksum of the orders that peers get, for each target and region.
@@ -158,7 +158,7 @@ impl OrderStore {
     }
 
     /// Stores an order unless it is refused or adds nothing. Returns the same values as
-    /// [`Self::take`].
+    /// [`Self::add_order_from_peer`].
     fn store_unless_refused_or_known(
         &mut self,
         new: &StoredOrder,
@@ -218,7 +218,7 @@ impl OrderStore {
         shared.filter(|entry| entry.region == self.ours && entry.suppliers.is_empty())
     }
 
-    /// Replaces the signature of one of the orders that [`Self::own`] returns.
+    /// Replaces the signature of one of the orders that [`Self::own_shared_orders`] returns.
     pub(crate) fn store_renewed_signature(&mut self, signed: &OrderEntry) {
         if let Some(orders) = self.by_target.get_mut(&signed.order.stop) {
             orders.store_renewed_signature(signed, self.unix);
@@ -266,8 +266,8 @@ impl OrderStore {
         let compared = Some(start_of_day(unix));
         let entry = OrderEntry { compared, ..OrderEntry::unsigned(self.ours.clone(), order) };
         let stored = StoredOrder::new(entry, SharingState::Unsigned, true);
-        // Our operator's order is stored even if the quota is full. `is_full` already limits the
-        // number of our orders in force.
+        // Our operator's order is stored even if the quota is full. `is_at_own_order_limit` already
+        // limits the number of our orders in force.
         self.evict_until_fits(&stored).unwrap_or_default();
         self.add(&stored);
         Some(stored.entry)
@@ -280,14 +280,15 @@ impl OrderStore {
         self.len() < before
     }
 
-    /// Removes the orders that had expired at the last [`Self::review`]. Call it only if the clock
-    /// is trusted, because a clock that is ahead would remove valid orders for good.
+    /// Removes the orders that had expired at the last [`Self::recompute_active_orders`]. Call it
+    /// only if the clock is trusted, because a clock that is ahead would remove valid orders for
+    /// good.
     pub(crate) fn forget_expired(&mut self) {
         self.retain(|stored| stored.state != SharingState::Expired);
     }
 
-    /// Records that this gateway was in step with another region at the last [`Self::review`], and
-    /// so has missed no lift until then.
+    /// Records that this gateway was in step with another region at the last
+    /// [`Self::recompute_active_orders`], and so has missed no lift until then.
     pub(crate) fn note_no_lift_missed(&mut self) {
         let day = start_of_day(self.unix);
         self.by_target.values_mut().for_each(|orders| orders.note_no_lift_missed(day));
@@ -315,7 +316,7 @@ impl OrderStore {
         changed.map(|(key, _)| key.clone()).collect()
     }
 
-    /// Returns the orders that were in force at the last [`Self::review`].
+    /// Returns the orders that were in force at the last [`Self::recompute_active_orders`].
     pub(crate) const fn active_orders(&self) -> &ActiveOrders {
         &self.active
     }

@@ -3,7 +3,7 @@
 //! A run opens the job, collects late results, searches for nodes, and applies the limit. It then
 //! stores the job, sends the requests, and reports what remains. Both commands share this order,
 //! because it protects the job's invariants: above all, the job is stored before the first request
-//! is sent. [`CommandSteps`] has the parts in which the commands differ.
+//! is sent. [`CommandSpecificSteps`] has the parts in which the commands differ.
 
 use std::collections::BTreeSet;
 
@@ -48,7 +48,7 @@ pub(in crate::cli) struct ChosenNodes {
     pub(in crate::cli) reserve: Vec<Identity>,
 }
 
-/// The steps in which the commands differ, in the order in which [`JobSequence::run`] calls them.
+/// The steps in which the commands differ, in the order in which [`JobRunPlan::run`] calls them.
 pub(in crate::cli) trait CommandSpecificSteps {
     /// Adds the results that nodes have produced since the previous run.
     async fn collect_results_since_last_run(
@@ -59,7 +59,7 @@ pub(in crate::cli) trait CommandSpecificSteps {
         Ok(())
     }
 
-    /// Finds the nodes. It is not called if the job is idle: see [`Job::is_idle`].
+    /// Finds the nodes. It is not called if [`Job::can_skip_search`] returns true.
     async fn find_nodes(
         &self,
         method: DiscoveryMethod,
@@ -131,8 +131,8 @@ impl JobRunPlan<'_> {
         if let Some(limit) = limit.filter(|_| !job.is_named_by_job_option()) {
             chosen.found.nodes = limit.apply(chosen.found.nodes, pick);
         }
-        // Look for a gap before `prepare`. If a region is lost later, its nodes are already known,
-        // and the job records whether each has been asked.
+        // Look for a gap before `prepare_chosen_nodes`. If a region is lost later, its nodes are
+        // already known, and the job records whether each has been asked.
         let has_gap = chosen.found.reach.shortfall.has_gap();
         Box::pin(steps.prepare_chosen_nodes(&mut chosen, &mut job, session)).await?;
         let has_gap = has_gap || !chosen.absent.is_empty();

@@ -23,7 +23,7 @@ const TRANSPORT_DEFAULT: &str = "ssh";
 /// The content of an inventory.
 #[derive(Default)]
 struct Inventory<'v> {
-    /// The targets in order: names, aliases and URIs. Each has its place.
+    /// The targets in order: names, aliases and URIs. Each has its position.
     listed: Vec<(&'v str, TargetPosition)>,
     /// The indices of the group that is being read, from the outermost group on.
     path: Vec<usize>,
@@ -34,7 +34,7 @@ struct Inventory<'v> {
     groups: BTreeSet<&'v str>,
 }
 
-/// The place of a target: the indices of the nested groups, and its own index.
+/// The position of a target: the indices of the nested groups, and its own index.
 struct TargetPosition {
     groups: Vec<usize>,
     index: usize,

@@ -32,12 +32,14 @@ pub(crate) struct LocalHints {
     fresh_len: usize,
     /// The start of the last reading that reached a server.
     read: Option<Now>,
-    /// True if that reading covered all servers, and [`Self::doubt`] has not been called since.
+    /// True if that reading covered all servers, and [`Self::mark_incomplete`] has not been called
+    /// since.
     complete: bool,
     servers: u64,
     problem: String,
     poll: Duration,
-    /// The time at which [`Self::expire`] next has work. It may be early, but is never late.
+    /// The time at which [`Self::expire_old_identities`] next has work. It may be early, but is
+    /// never late.
     wake: Option<Duration>,
 }
 
@@ -321,7 +323,7 @@ impl LocalCollectiveHints {
         self.fresh.len()
     }
 
-    /// Returns those of [`Self::fresh`] that are in one of `shards` shards.
+    /// Returns those of [`Self::recent_identities`] that are in one of `shards` shards.
     pub(crate) fn recent_identities_in_shard(
         &self,
         shard: u16,

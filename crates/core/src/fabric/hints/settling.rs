@@ -27,7 +27,7 @@ pub(crate) struct SettlingPollSchedule {
     unsettled_until: Option<Duration>,
     /// True if this gateway has had a connection to the broker.
     was_connected: bool,
-    /// The time from which [`Self::may_read_early`] returns true again.
+    /// The time from which [`Self::try_claim_early_poll`] returns true again.
     early_poll_allowed_at: Duration,
 }
 

@@ -134,8 +134,8 @@ impl HintStore {
     }
 
     /// Removes the hints of one gateway of the region that uses the most space. Does nothing if
-    /// `region` would use at least as much with `more` bytes, so that a region cannot grow at the
-    /// expense of smaller ones. Returns true if hints were removed.
+    /// `region` would use at least as much with `added_bytes` more, so that a region cannot grow
+    /// at the expense of smaller ones. Returns true if hints were removed.
     fn evict_from_largest_region(&mut self, region: &RegionId, added_bytes: u64) -> bool {
         let mut taken: BTreeMap<&RegionId, u64> = BTreeMap::new();
         for entry in self.entries.values() {

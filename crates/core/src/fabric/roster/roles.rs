@@ -16,7 +16,7 @@ use crate::{ExpectedRegion, RegionId, RegionRole};
 /// The role of each other region. Roles survive restarts, and are kept after a region is no longer
 /// expected.
 ///
-/// Limit: see [`Self::trim`].
+/// Limit: see [`Self::evict_unexpected_over_limit`].
 #[derive(Debug, Default)]
 pub(crate) struct RegionRoles(BTreeMap<RegionId, Role>);
 

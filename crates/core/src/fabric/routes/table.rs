@@ -242,7 +242,7 @@ impl DistancesFromPeers {
     /// Returns the complete table.
     pub(super) fn build_routing_table(&self, graph: &Graph) -> Table {
         let mut table = Table::default();
-        // Reporting this gateway as changed makes `refresh` compute every route.
+        // Reporting this gateway as changed makes `recompute_changed_routes` compute every route.
         let changes =
             ChangedDestinations { gateways: &[self.me].into(), regions: &BTreeSet::new() };
         table.recompute_changed_routes(graph, self, changes);
@@ -260,7 +260,7 @@ impl DistancesFromPeers {
         ends
     }
 
-    /// Returns the route to the nearest of `ends`, which are in one region.
+    /// Returns the route to the nearest of `destinations`, which are in one region.
     pub(super) fn route_to_nearest(&self, graph: &Graph, destinations: &[usize]) -> Option<Route> {
         self.route_from_cheapest_paths(
             graph,
@@ -269,7 +269,7 @@ impl DistancesFromPeers {
         )
     }
 
-    /// Returns the path through each peer to the nearest of `ends`.
+    /// Returns the path through each peer to the nearest of `destinations`.
     fn paths_via_each_peer(&self, graph: &Graph, destinations: &[usize]) -> Vec<PathViaPeer<'_>> {
         let path = |peer| {
             let rest =
@@ -281,7 +281,7 @@ impl DistancesFromPeers {
         self.transit_peers.iter().chain(there.into_iter().flatten()).filter_map(path).collect()
     }
 
-    /// Returns the route that uses the cheapest of these paths, which all lead to `ends`.
+    /// Returns the route that uses the cheapest of these paths, which all lead to `destinations`.
     fn route_from_cheapest_paths(
         &self,
         graph: &Graph,

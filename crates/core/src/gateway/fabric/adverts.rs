@@ -168,7 +168,7 @@ impl Adverts {
         self.task.wake();
     }
 
-    /// Returns true if [`Self::advertise`] has to be called now.
+    /// Returns true if [`Self::advertise_changed_or_due`] has to be called now.
     pub(crate) fn begin_advertising_if_due(&mut self, now: Duration) -> bool {
         self.task.begin(now)
     }
@@ -193,8 +193,8 @@ impl Adverts {
         self.stamps.exceed_advert(theirs)
     }
 
-    /// Removes the adverts and the hints of a gateway, if `is_of` accepts their region. Returns true if
-    /// routes may change.
+    /// Removes the adverts and the hints of a gateway, if `is_its_region` accepts their region.
+    /// Returns true if routes may change.
     pub(crate) fn forget_gateway_if_in_region(
         &mut self,
         gateway: &GatewayId,
@@ -270,13 +270,14 @@ impl Adverts {
         actions
     }
 
-    /// Makes the next call of [`Self::advertise`] sign and flood all contents again.
+    /// Makes the next call of [`Self::advertise_changed_or_due`] sign and flood all contents again.
     pub(crate) fn schedule_readvertising_all(&mut self) {
         self.advertised.clear();
         self.task.wake();
     }
 
-    /// Creates an advert of this gateway. The driver signs it, and returns it for [`Self::take`].
+    /// Creates an advert of this gateway. The driver signs it, and returns it for
+    /// [`Self::store_if_newer`].
     pub(crate) fn create_own_advert(&mut self, content: AdvertContent, now: Now) -> Action {
         let draft = AdvertDraft {
             gateway: self.me.clone(),
@@ -288,7 +289,7 @@ impl Adverts {
         Action::Originate { draft }
     }
 
-    /// Stores an advert if it is newer than the known one. [`Self::pass_on`] must follow.
+    /// Stores an advert if it is newer than the known one. [`Self::pass_on_to_peers`] must follow.
     pub(crate) fn store_if_newer(&mut self, advert: &Advert, now: Now) -> Taken {
         self.forget_known_if_stamped_by_wrong_clock(&advert.draft, now);
         if advert.draft.content.kind().is_hint() {

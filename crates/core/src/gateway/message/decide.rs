@@ -12,8 +12,9 @@
 //!    the region may get the request, [`NativeJoins::keep_one`] rejects regions that hear the
 //!    broker of another accepted region, `Decider::prune` rejects regions that do not have the
 //!    node, and `Decider::choose_service` keeps only one region for a service request.
-//! 3. Each accepted region gets a frame, and [`next_step`](crate::fabric::routes::next_step)
-//!    chooses where it goes next. A frame for a region without a route waits for a while.
+//! 3. Each accepted region gets a frame, and
+//!    [`next_routing_step`](crate::fabric::routes::next_routing_step) chooses where it goes next. A
+//!    frame for a region without a route waits for a while.
 //! 4. If hints turn out to be wrong, [`fallback`](super::fallback) decides again about the regions
 //!    that they ruled out.
 //!

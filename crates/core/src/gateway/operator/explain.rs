@@ -1,7 +1,7 @@
 //! Explanations of what would happen to a message. They use the functions that handle real
 //! messages: `Reader::request`, `Decider::decide`, `Reader::federated`,
 //! `Decider::read_target`, `Reader::reply` and
-//! [`next_step`](crate::fabric::routes::next_step).
+//! [`next_routing_step`](crate::fabric::routes::next_routing_step).
 
 mod arrival;
 mod assumptions;

@@ -282,8 +282,8 @@ impl RegionList {
             .collect()
     }
 
-    /// Returns a checksum of the entries that [`Self::shared`] returns and of their signers' keys,
-    /// or `None` if there are none.
+    /// Returns a checksum of the entries that [`Self::entries_for_peers`] returns and of their
+    /// signers' keys, or `None` if there are none.
     pub(crate) fn checksum_for_peers(&self, region: &RegionId) -> Option<u64> {
         self.evaluate_region(region)
             .filter(|evaluated| evaluated.entries_for_peers().next().is_some())

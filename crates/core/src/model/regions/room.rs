@@ -79,8 +79,8 @@ impl RegionList {
         }
     }
 
-    /// Returns true if a new entry is within the limits. `used` is the total [`weight`] of the
-    /// list.
+    /// Returns true if a new entry is within the limits. `used` is the total [`counted_bytes`] of
+    /// the list.
     pub(super) fn has_room_for(&self, new: &SignedEntry, source: Source, used: usize) -> bool {
         let region = &new.entry.region;
         // A full list must not keep a member from being removed, or its entries from being merged.

@@ -20,7 +20,8 @@ use crate::model::{
     },
 };
 
-/// Limit on the orders with one target in one [`OrderQuota`]. Beyond it, the oldest is removed.
+/// Limit on the orders with one target and one [`StorageQuotaKey`]. Beyond it, the oldest is
+/// removed.
 const PER_QUOTA_MAX: usize = 16;
 /// Limit on the replaced halts that an order remembers for display. There is more than one only if
 /// several gateways of a region accepted a halt at the same time.
@@ -30,7 +31,8 @@ const REPLACED_MAX: usize = 4;
 #[derive(Clone, Debug, Default)]
 pub(super) struct OrdersOfTarget(Vec<StoredOrder>);
 
-/// An order in the store, with the state that [`TargetOrders::review`] last computed for it.
+/// An order in the store, with the state that [`OrdersOfTarget::recompute_states`] last computed
+/// for it.
 #[derive(Clone, Debug)]
 pub(super) struct StoredOrder {
     pub(super) entry: OrderEntry,
@@ -43,8 +45,8 @@ pub(super) struct StoredOrder {
     pub(super) is_active: bool,
     /// True if this gateway follows the order's region and all its suppliers.
     pub(super) is_followed: bool,
-    /// False until [`TargetOrders::review`] has seen the order. Until then, `state`, `is_active`
-    /// and `is_followed` are estimates.
+    /// False until [`OrdersOfTarget::recompute_states`] has seen the order. Until then, `state`,
+    /// `is_active` and `is_followed` are estimates.
     pub(super) is_reviewed: bool,
 }
 

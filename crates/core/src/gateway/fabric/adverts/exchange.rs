@@ -139,7 +139,8 @@ impl Adverts {
         self.exchanges.remove(peer);
     }
 
-    /// Returns when [`Self::poll`] has to end the answer to a peer's digest.
+    /// Returns when [`Self::send_due_checksum_and_end_answer`] has to end the answer to a peer's
+    /// digest.
     pub(crate) fn digest_answer_deadline(&self, peer: &GatewayId) -> Option<Duration> {
         self.exchanges.get(peer)?.answer_by
     }

@@ -139,9 +139,10 @@ impl Adverts {
         }
     }
 
-    /// Forgets the adverts that [`Self::review_doubts`] would doubt, if they are dated in the
-    /// future. A wrong clock has made them, and they would keep their successors out until they
-    /// expired. Returns true if there were any: routes may then change, and a digest must follow.
+    /// Forgets the adverts that [`Self::update_doubts_from_digest`] would doubt, if they are dated
+    /// in the future. A wrong clock has made them, and they would keep their successors out until
+    /// they expired. Returns true if there were any: routes may then change, and a digest must
+    /// follow.
     pub(crate) fn forget_adverts_dated_in_future(
         &mut self,
         peer: &GatewayId,
@@ -194,8 +195,8 @@ impl Adverts {
         self.presences.changes != Some(self.database.changes())
     }
 
-    /// Finds the gateways that are present, and holds their adverts. [`Self::send_all_owed`] must
-    /// follow.
+    /// Finds the gateways that are present, and holds their adverts.
+    /// [`Self::send_owed_adverts_to_all`] must follow.
     pub(crate) fn recompute_present_gateways(&mut self, peers: &Peers, now: Duration) {
         let mut doubted = std::mem::take(&mut self.presences.doubted);
         let doubts = doubted.len();

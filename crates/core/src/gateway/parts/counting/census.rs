@@ -142,7 +142,7 @@ impl RegionReplyCount {
     }
 
     /// Returns the queries to send for reports that are missing or late, and records them as sent.
-    /// `listen` is the time for which the client listens for replies.
+    /// `client_timeout` is the time for which the client listens for replies.
     pub(super) fn take_due_queries(
         &mut self,
         client_timeout: Duration,
@@ -188,7 +188,8 @@ impl RegionReplyCount {
         DueCountQueries { gateways, age: next, wait: next.saturating_sub(age) }
     }
 
-    /// Returns the count, or the reason why there is none, for a client that listens for `listen`.
+    /// Returns the count, or the reason why there is none, for a client that listens for
+    /// `client_timeout`.
     pub(super) fn count_from_reports(
         &self,
         client_timeout: Duration,
