@@ -60,7 +60,8 @@ async fn every_page_of_every_server_of_a_cluster_is_read() {
     assert_eq!(found, wanted);
     assert_eq!((coverage.servers, coverage.problem), (2, None));
     let coverage = monitors(&all[..1]).read(|_| {}).await;
-    assert!(coverage.problem.is_some_and(|one| one.contains("no monitor is configured")));
+    let problem = coverage.problem.expect("the second server is not read");
+    assert!(problem.contains("no monitor is configured"), "{problem}");
     let gone = ["http://localhost:9".to_owned(), all[0].clone(), all[1].clone()];
     let coverage = monitors(&gone).read(|_| {}).await;
     assert_eq!(coverage.servers, 2, "the other servers are read too");

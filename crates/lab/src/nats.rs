@@ -92,7 +92,7 @@ impl ClusterOptions {
 }
 
 impl Cluster {
-    /// Starts the servers and waits until all accept connections.
+    /// Starts the servers and waits until all accept connections and have routes to each other.
     ///
     /// Returns an error if a server does not start. If other programs took its ports, this function
     /// first tries again with other ports.
@@ -145,6 +145,9 @@ impl Cluster {
         }
         for server in &mut servers {
             server.ready().await?;
+        }
+        for server in &mut servers {
+            server.wait_for_routes(options.servers.saturating_sub(1)).await?;
         }
         Ok(Self { servers })
     }

@@ -1,12 +1,17 @@
 //! A nats-server process.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+use serde_json::Value;
 
 use super::NatsError;
 use super::config::{Config, Ports};
 use crate::process::{Lifetime, Process, ProcessError};
+use crate::{http, ports};
 
 /// Longest time in which a server must start on a busy machine.
 const READY_LIMIT: Duration = Duration::from_secs(30);
@@ -49,6 +54,15 @@ impl Server {
     /// Waits until the server accepts connections.
     pub(super) async fn ready(&mut self) -> Result<(), ProcessError> {
         wait_until_listening(&mut self.process, self.earlier_starts).await
+    }
+
+    /// Waits until the server has routes to this many other servers. It accepts clients earlier, and
+    /// if its first attempt to connect to another server fails, the next follows only after a second.
+    pub(super) async fn wait_for_routes(&mut self, servers: usize) -> Result<(), ProcessError> {
+        let monitor = ports::local(self.ports.monitor);
+        let has_routes =
+            async || (servers == 0 || routed_servers(monitor).await? >= servers).then_some(());
+        self.process.ready(READY_LIMIT, "has no routes to the other servers", has_routes).await
     }
 
     /// Returns the name of the server, which it also sends to clients.
@@ -112,6 +126,14 @@ async fn wait_until_listening(
     let log = process.log().to_owned();
     let listens = async || (times_listening(&log) > earlier_starts).then_some(());
     process.ready(READY_LIMIT, "does not accept connections", listens).await
+}
+
+/// Returns the number of servers to which a server has routes. There may be several routes to each.
+async fn routed_servers(monitor: SocketAddr) -> Option<usize> {
+    let routez: Value = serde_json::from_str(&http::get(monitor, "/routez").await?.body).ok()?;
+    let routes = routez.get("routes")?.as_array()?;
+    let ids = routes.iter().filter_map(|route| route.get("remote_id")?.as_str());
+    Some(ids.filter(|id| !id.is_empty()).collect::<BTreeSet<_>>().len())
 }
 
 /// Returns the number of times that a server has begun to listen, by its log.

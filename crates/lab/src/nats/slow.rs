@@ -2,7 +2,6 @@ use std::fs;
 
 use super::*;
 use crate::pki::{Pki, Profile};
-use crate::wait;
 
 const LONG: Duration = Duration::from_secs(30);
 
@@ -26,17 +25,15 @@ async fn a_server_accepts_once_started_and_comes_back_in_the_same_place() {
 }
 
 #[tokio::test]
-async fn servers_of_a_cluster_find_each_other() {
+async fn servers_have_routes_when_their_cluster_has_started() {
     let folder = tempfile::tempdir().unwrap();
     let options = ClusterOptions { servers: 3, ..options(folder.path()) };
     let cluster = Cluster::start(&options).await.unwrap();
 
-    let logs: Vec<_> = cluster.servers().iter().map(|server| server.process().log()).collect();
-    let joined = wait::until(LONG, async || {
-        let route = |log: &&Path| fs::read_to_string(log).unwrap().contains("Route connection");
-        logs.iter().all(route).then_some(())
-    });
-    assert!(joined.await.is_some(), "each server must have a route to another");
+    for server in cluster.servers() {
+        let log = fs::read_to_string(server.process().log()).unwrap();
+        assert!(log.contains("Route connection"), "{log}");
+    }
     assert_eq!(cluster.urls().len(), 3);
 }
 
