@@ -64,15 +64,16 @@ impl Counting {
             if broker.is_ready() && is_subscribed {
                 group.on_inside(now);
             } else {
-                group.on_outside();
+                group.on_outside(now);
             }
         } else if !is_subscribed && !group.has_left() {
             // This process may end before they are due. They stay, because the drain may be cancelled.
-            group.on_left();
+            group.on_left(now);
             reports.extend(queries.all().cloned());
         }
         queries.advance(siblings.first_unproven_discovery().filter(|_| broker.is_up()), now);
         if !broker.is_up() {
+            group.on_disconnected();
             reports.extend(queries.take_due());
         }
         reports.into_iter().map(|query| self.report(query, view, siblings, nodes)).collect()
