@@ -27,6 +27,7 @@ impl Gateway {
     pub(crate) fn on_record(&mut self, member: Member) {
         let key = key_of(&member);
         let now = self.now.mono;
+        self.actions.extend(self.siblings.on_gossip_record(&member, &self.config));
         self.gossip.take_record(member, self.config.limits.gateways_max, now);
         self.members.offer_member(&key, view!(self), &self.rules, &self.gossip);
         self.gossip.on_members_updated(now);

@@ -54,7 +54,7 @@ pub(crate) struct Siblings {
     /// The task that looks for a second cluster. Depends on links, adverts, our broker and beacons.
     clusters: Task,
     pings: BrokerPings,
-    /// The siblings that were stored before this gateway restarted, and whose ping has no result
+    /// The siblings that only this gateway's files or gossip have named, and whose ping has no result
     /// yet. Limit: [`crate::Limits::gateways_max`].
     remembered: BTreeSet<GatewayId>,
     /// The faults that this gateway has found in the broker.

@@ -4,11 +4,14 @@
 //! cannot renew an advert that is too old to be relayed. But the broker may hold its connection for minutes,
 //! and give it a share of the replies. A gateway that started in that time would report a count without any
 //! gap. So it stores the names of its siblings, and pings each of them before it joins the queue groups.
+//!
+//! A gateway that has lost its files learns these names from gossip instead. Gossip only suggests whom to
+//! ping: the broker shows whether that sibling still has a connection.
 
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{Siblings, connections::WatchedConnection};
-use crate::{Action, BrokerPing, Config, GatewayId};
+use crate::{Action, BrokerPing, Config, GatewayId, Member};
 
 impl Siblings {
     /// Returns the siblings that the next start has to ping.
@@ -21,6 +24,20 @@ impl Siblings {
         let room = config.limits.gateways_max.saturating_sub(self.remembered.len());
         let siblings = gateways.into_iter().filter(|gateway| *gateway != config.gateway);
         self.remembered.extend(siblings.take(room));
+    }
+
+    /// Handles a record from gossip. Returns a ping if it names a sibling that has not been heard.
+    pub(crate) fn on_gossip_record(&mut self, member: &Member, config: &Config) -> Option<Action> {
+        let Member { gateway, region, state, .. } = member;
+        let is_unheard = *region == config.region
+            && *gateway != config.gateway
+            && state.takes_frames()
+            && !self.watches_connection_of(gateway);
+        let is_new = is_unheard
+            && self.remembered.len() < config.limits.gateways_max
+            && self.remembered.insert(gateway.clone());
+        // Without a broker, the ping follows as soon as this gateway has connected.
+        (is_new && self.pings.can_ping).then(|| Action::PingOnBroker { gateway: gateway.clone() })
     }
 
     /// Pings the remembered siblings, and begins to watch those that swallow their ping. One that runs is
