@@ -34,6 +34,18 @@ enum State {
     Ended(usize),
 }
 
+impl EarlyEnds {
+    /// Stops expecting the reply of a node that has left its broker before these searches have ended.
+    /// The reply may still be on its way, but the node is offline, and the client reports it as such.
+    pub(super) fn on_node_left(&mut self, node: &Identity) {
+        for search in self.0.values_mut() {
+            if let State::Running(answered) = &mut search.state {
+                answered.remove(node);
+            }
+        }
+    }
+}
+
 impl Watch {
     pub(crate) fn search_began(&mut self, now: Duration, request: u64) {
         let searches = &mut self.verdicts.early_ends.0;

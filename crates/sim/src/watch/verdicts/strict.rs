@@ -42,6 +42,7 @@ impl FinishedSearch {
 impl Watch {
     /// Records that a node has left its broker.
     pub(crate) fn node_left(&mut self, node: &Identity, at: Duration) {
+        self.verdicts.early_ends.on_node_left(node);
         self.verdicts.vanished.insert(node.clone(), Departure { at, reported_to: BTreeSet::new() });
     }
 
