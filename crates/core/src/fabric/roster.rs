@@ -462,6 +462,14 @@ impl Roster {
 }
 
 impl RosterEntry {
+    /// Returns true if the region is absent, and this gateway has never learned its collectives. That
+    /// happens after a start without files, because peers then report only that the region has joined.
+    pub(crate) fn has_unknown_offer(&self) -> bool {
+        self.absence.is_some()
+            && self.offer.collectives.is_empty()
+            && self.offer.observed.is_empty()
+    }
+
     /// Updates the region's absence from the evidence, which is `None` if the region is reached,
     /// and from its hub's report. Returns false if the region is no longer expected.
     fn update_absence(

@@ -26,7 +26,7 @@ use antiphon_wire::RequestHead;
 
 use crate::{
     Candidate, DropReason, Gateway, Offer, RegionId, Rejection, Target, Verdict,
-    fabric::routes::Table,
+    fabric::{roster::RosterEntry, routes::Table},
     gateway::parts::{
         hints::Hinting,
         ledger::Ledger,
@@ -244,14 +244,20 @@ impl Decider<'_> {
     /// Returns a candidate for every region that has advertised an offer, sorted by name. Other
     /// regions that hold the collective start as accepted.
     fn holders(&self, asked: &DecisionInput<'_>) -> Vec<Candidate> {
-        let holds =
-            |offer: &Offer| self.rules.is_held(offer, &asked.head.collective, self.view.config);
+        let roster = self.view.adverts.roster();
+        let holds = |region: &RegionId, offer: &Offer| {
+            // An absent region with unknown collectives may have this one. The request must then
+            // count as dropped there, instead of leaving no trace.
+            self.rules.is_held(offer, &asked.head.collective, self.view.config)
+                || (offer.collectives.is_empty()
+                    && roster.get(region).is_some_and(RosterEntry::has_unknown_offer))
+        };
         let mut regions: Vec<(&RegionId, bool)> = self
             .view
             .adverts
             .database()
             .offers()
-            .map(|(region, offer)| (region, holds(offer)))
+            .map(|(region, offer)| (region, holds(region, offer)))
             .collect();
         // One gateway that offers the collective is enough, so such a gateway is sorted first.
         regions.sort_unstable_by_key(|(region, holds)| (*region, !holds));
