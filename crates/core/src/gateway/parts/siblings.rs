@@ -15,7 +15,8 @@
 //!
 //! - [`beacons`] are signed messages by which each gateway announces itself on its broker. The
 //!   gateway keeps [`records`] of their senders.
-//! - [`connections`] detects a dead sibling whose connection the broker still holds.
+//! - [`connections`] detects a dead sibling whose connection the broker still holds. It keeps a
+//!   [`watch`] for each sibling.
 //! - [`remembered`] looks for such a sibling after a restart, when no beacon or advert names it.
 //! - [`clusters`] detects a sibling that has a link with us, but is not heard on our broker.
 //! - [`discoveries`] checks that each discovery has reached the siblings' servers.
@@ -30,6 +31,7 @@ pub(crate) mod joins;
 mod records;
 mod remembered;
 pub(crate) mod troubles;
+mod watch;
 
 use std::{collections::BTreeSet, num::NonZeroU32, time::Duration};
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use super::{clusters::Awaited, connections::WatchedConnection};
+use super::{clusters::Awaited, watch::WatchedConnection};
 use crate::{Beacon, GatewayId};
 
 /// The records, by gateway. Limit: [`crate::Limits::gateways_max`] for each field of a record.

@@ -10,7 +10,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use super::{Siblings, connections::WatchedConnection};
+use super::{Siblings, watch::WatchedConnection};
 use crate::{Action, BrokerPing, Config, GatewayId, Member};
 
 impl Siblings {
