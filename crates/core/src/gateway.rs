@@ -254,7 +254,12 @@ impl Gateway {
                 self.follow_beacons(change);
             }
             Event::BrokerPing(ping) => {
-                self.siblings.on_ping_report(&ping, &self.config, self.now.mono, &mut self.actions);
+                self.siblings.on_broker_ping_event(
+                    &ping,
+                    &self.config,
+                    self.now.mono,
+                    &mut self.actions,
+                );
             }
             Event::ServersSplit(servers) => {
                 self.siblings.on_servers_split(&servers);

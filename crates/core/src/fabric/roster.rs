@@ -329,7 +329,7 @@ impl Roster {
             let rank = |entry: &RosterEntry| {
                 (entry.hubs.is_empty(), entry.absence.map(|absence| absence.since))
             };
-            let displaced = self.absent().min_by_key(|(_, entry)| rank(entry))?.0.clone();
+            let displaced = self.absent_regions().min_by_key(|(_, entry)| rank(entry))?.0.clone();
             self.regions.remove(&displaced);
         }
         Some(self.regions.entry(region.clone()).or_default())
@@ -435,7 +435,7 @@ impl Roster {
     }
 
     /// Returns the regions that are away or lost.
-    pub(crate) fn absent(&self) -> impl Iterator<Item = (&RegionId, &RosterEntry)> + Clone {
+    pub(crate) fn absent_regions(&self) -> impl Iterator<Item = (&RegionId, &RosterEntry)> + Clone {
         self.regions.iter().filter(|(_, entry)| entry.absence.is_some())
     }
 

@@ -149,7 +149,7 @@ impl Routes {
     }
 
     /// Returns the same routes as [`Self::get_or_compute_table`], if they have been computed.
-    pub(crate) fn peek(&self, origin: &RegionId) -> Option<&Table> {
+    pub(crate) fn cached_table(&self, origin: &RegionId) -> Option<&Table> {
         self.tables.get(&self.graph.origin(origin)).map(|kept| &kept.table)
     }
 

@@ -86,9 +86,9 @@ const STEPS: &[Step] = &[
     step(Gateway::update_queue_groups, When::Task(|it| it.broker.joining_task())),
     step(
         |it| it.siblings.review_clusters(view!(it), &it.broker, &mut it.alarms, &mut it.actions),
-        When::Task(|it| it.siblings.clusters_task()),
+        When::Task(|it| it.siblings.second_cluster_check_task()),
     ),
-    step(Gateway::update_connections, When::Task(|it| it.siblings.connections_task())),
+    step(Gateway::update_connections, When::Task(|it| it.siblings.connection_review_task())),
     step(Gateway::review_quiet_sites, Due(|it| it.fabric.quiet_sites.next_deadline())),
     step(Gateway::review_nodes, When::Task(|it| it.nodes.task())),
     step(Gateway::advertise, When::Task(|it| it.adverts.advertising_task())),

@@ -41,9 +41,9 @@ pub(crate) fn next_routing_step(
 ) -> RoutingStep {
     // If only a suspect link leads to the preferred gateway, any gateway of its region may publish
     // the frame instead.
-    let preferred = context.prefer.and_then(|gateway| context.table.gateway(gateway));
+    let preferred = context.prefer.and_then(|gateway| context.table.route_to_gateway(gateway));
     let preferred = preferred.filter(|route| !route.is_suspect());
-    let region = context.table.region(&frame.end.to);
+    let region = context.table.route_to_region(&frame.end.to);
     let straight = |route: &Route| pick_next_hop(route, frame, &context.open);
     let detour = |route: &Route| pick_backup(route, frame, &context.open);
     match preferred.and_then(straight) {

@@ -94,7 +94,7 @@ impl Table {
         }
     }
 
-    pub(crate) fn region(&self, region: &RegionId) -> Option<&Route> {
+    pub(crate) fn route_to_region(&self, region: &RegionId) -> Option<&Route> {
         self.regions.get(region)
     }
 
@@ -103,7 +103,7 @@ impl Table {
         self.last_resort_peers.get(region).map_or(&[], Vec::as_slice)
     }
 
-    pub(crate) fn gateway(&self, gateway: &GatewayId) -> Option<&Route> {
+    pub(crate) fn route_to_gateway(&self, gateway: &GatewayId) -> Option<&Route> {
         self.gateways.get(gateway)
     }
 

@@ -342,7 +342,7 @@ impl Adverts {
         routes: &'a Routes,
     ) -> Option<&'a Route> {
         let (_, topology) = self.database.topology(gateway)?;
-        let route = routes.peek(&self.region)?.gateway(gateway)?;
+        let route = routes.cached_table(&self.region)?.route_to_gateway(gateway)?;
         (topology.state == GatewayState::Active && topology.broker).then_some(route)
     }
 

@@ -11,10 +11,10 @@ impl Gateway {
         region: &RegionId,
     ) -> Result<(), &'static str> {
         let peer = self.peers.get(gateway);
-        let table = self.fabric.routes.peek(self.region());
+        let table = self.fabric.routes.cached_table(self.region());
         let is_reached = *gateway == self.me.gateway
             || peer.is_some_and(|peer| peer.link().is_some())
-            || table.is_some_and(|table| table.gateway(gateway).is_some());
+            || table.is_some_and(|table| table.route_to_gateway(gateway).is_some());
         let known_regions = [
             self.region_of_member(gateway),
             self.adverts.database().region_of(gateway),

@@ -111,10 +111,13 @@ impl Expectations<'_> {
         let peers = self.view.peers.values().filter(|peer| peer.works() && !peer.is_draining());
         let ages: BTreeMap<_, _> =
             peers.map(|it| (it.region(), it.link_age(self.view.now.mono))).collect();
-        let table = self.view.fabric.routes.peek(self.view.region());
+        let table = self.view.fabric.routes.cached_table(self.view.region());
         let mut all = BTreeMap::new();
         for (region, expected) in self.view.adverts.roster().iter() {
-            if table.and_then(|table| table.region(region)).is_some_and(|it| !it.is_suspect()) {
+            if table
+                .and_then(|table| table.route_to_region(region))
+                .is_some_and(|it| !it.is_suspect())
+            {
                 continue;
             }
             let runs = ages.get(region).is_some_and(|age| *age >= LINKED_AFTER);
@@ -135,12 +138,16 @@ impl Expectations<'_> {
     }
 
     fn cause_of_absence(&self, region: &RegionId, expected: &RosterEntry) -> AbsenceCause {
-        let (database, table) =
-            (self.view.adverts.database(), self.view.fabric.routes.peek(self.view.region()));
+        let (database, table) = (
+            self.view.adverts.database(),
+            self.view.fabric.routes.cached_table(self.view.region()),
+        );
         let leaves = |gateway: &GatewayId| self.members.leaves_in_order(gateway, self.view);
         let answers = |gateway: &GatewayId| {
             self.view.peers.get(gateway).is_some_and(|peer| peer.works())
-                || table.and_then(|table| table.gateway(gateway)).is_some_and(|it| !it.is_suspect())
+                || table
+                    .and_then(|table| table.route_to_gateway(gateway))
+                    .is_some_and(|it| !it.is_suspect())
         };
         let before = expected.absence.map(|absence| absence.cause);
         if database.gateways_of(region).any(|gateway| answers(gateway) && !leaves(gateway)) {

@@ -95,7 +95,11 @@ impl Gateway {
     pub(crate) fn send_expected(&mut self, link: LinkId) {
         let is_sibling = self.peers.is_from_sibling(link, self.region());
         if !is_sibling
-            && self.adverts.roster().absent().all(|(it, _)| !self.expectations().is_listed(it))
+            && self
+                .adverts
+                .roster()
+                .absent_regions()
+                .all(|(it, _)| !self.expectations().is_listed(it))
         {
             return;
         }

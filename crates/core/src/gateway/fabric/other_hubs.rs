@@ -7,12 +7,13 @@ use crate::{Absence, Gateway, RegionId, Spokes};
 impl Gateway {
     /// Notes which regions are spokes of other hubs. Returns the absences that these hubs advertise.
     pub(super) fn follow_hubs(&mut self) -> BTreeMap<RegionId, Absence> {
-        let (database, table) = (self.adverts.database(), self.fabric.routes.peek(self.region()));
+        let (database, table) =
+            (self.adverts.database(), self.fabric.routes.cached_table(self.region()));
         let mut linked = BTreeMap::new();
         let mut absent = Vec::new();
         for (hub, of, _) in database.topologies().filter(|(.., topology)| topology.hub) {
             let is_reached =
-                table.and_then(|it| it.gateway(hub)).is_some_and(|it| !it.is_suspect());
+                table.and_then(|it| it.route_to_gateway(hub)).is_some_and(|it| !it.is_suspect());
             let is_trusted =
                 is_reached && self.expectations().is_wanted(of) && !self.config.spokes.contains(of);
             let Some(report) = database.spoke_report(hub).filter(|_| is_trusted) else { continue };

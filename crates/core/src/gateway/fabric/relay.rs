@@ -155,7 +155,7 @@ impl Gateway {
             .fabric
             .routes
             .get_or_compute_table(&self.me.gateway, from.unwrap_or(&self.me.region));
-        let Some(route) = table.gateway(gateway) else { return direct };
+        let Some(route) = table.route_to_gateway(gateway) else { return direct };
         let link_of = |peer: &GatewayId| self.peers.get(peer).and_then(|peer| peer.open_link());
         let backup = route.backup.iter().map(|backup| &backup.next_hop);
         route.next_hops.iter().chain(backup).find_map(link_of).or(direct)

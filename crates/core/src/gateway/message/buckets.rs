@@ -76,9 +76,9 @@ impl Gateway {
     /// Sends a message about a bucket, if it can arrive. Otherwise nothing is lost, because the
     /// driver repeats what is not answered.
     pub(crate) fn send_about_bucket(&mut self, to: Creator, message: BucketMessage) {
-        let table = self.fabric.routes.peek(self.region());
+        let table = self.fabric.routes.cached_table(self.region());
         let ours = self.me.region.clone();
-        if table.is_none_or(|table| table.gateway(&to.gateway).is_none())
+        if table.is_none_or(|table| table.route_to_gateway(&to.gateway).is_none())
             || self.rules.check_halts_between(&ours, &to.region).is_err()
             || self.rules.check_bucket(&message, &ours, &to.region, view!(self)).is_err()
         {

@@ -102,7 +102,7 @@ impl Decision {
     /// Returns the reason if no other region gets the request: its node is in its own region, or
     /// else the reason against the request itself, or against the region that passed the most
     /// checks.
-    pub(crate) fn rejection(&self) -> Option<DropReason> {
+    pub(crate) fn reason_if_no_region_gets_it(&self) -> Option<DropReason> {
         if self.is_for_own_node {
             return Some(DropReason::LocalNode);
         }
@@ -111,7 +111,7 @@ impl Decision {
 
     /// Returns the reason if other regions may need the request and none gets it, whether or not its
     /// node is in its own region.
-    pub(crate) fn refusal(&self) -> Option<DropReason> {
+    pub(crate) fn reason_if_other_regions_miss_it(&self) -> Option<DropReason> {
         self.reason_against_others().filter(|reason| !reason.is_local())
     }
 

@@ -99,7 +99,7 @@ impl Gateway {
         self.publish(end, &mark, units);
         self.note_audience(request);
         if request.target.is_discovery() {
-            self.siblings.on_discovery(self.now.mono);
+            self.siblings.on_discovery_published(self.now.mono);
         }
     }
 

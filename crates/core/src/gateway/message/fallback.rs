@@ -75,7 +75,8 @@ impl Gateway {
         let left_out = regions_skipped_by_hints(&decision.candidates);
         // A rule's refusal is not reported while the node seems to be in our own region, where the
         // request needs no gateway. It must be reported if the node turns out not to be here.
-        let refusal = decision.is_for_own_node.then(|| decision.refusal()).flatten();
+        let refusal =
+            decision.is_for_own_node.then(|| decision.reason_if_other_regions_miss_it()).flatten();
         if left_out.is_empty() && refusal.is_none() {
             return None;
         }
@@ -149,7 +150,7 @@ impl Gateway {
         let FirstAttempt::StayedLocal(refusal) = fallback.first else { return };
         if decision.accepted().next().is_some() {
             self.rules.charge_caller(&RequestFacts { at: self.now.mono, ..facts.clone() }, head, 1);
-        } else if let Some(reason) = decision.refusal().or(refusal) {
+        } else if let Some(reason) = decision.reason_if_other_regions_miss_it().or(refusal) {
             self.ledger.record(id, MessageOutcome::Rejected(reason), self.now);
             let subject = &fallback.target.describe(head.collective.as_str());
             let size = payload.len() as u64;
@@ -202,7 +203,7 @@ impl Decider<'_> {
             target: &fallback.target,
             facts: &RequestFacts { at: self.view.now.mono, service, ..facts.clone() },
             intent: self.rules.intent(),
-            table: self.view.fabric.routes.peek(self.view.region()),
+            table: self.view.fabric.routes.cached_table(self.view.region()),
         };
         // A request that has already left the region was counted towards its caller's rate limit
         // then. So only halts are checked again.

@@ -155,7 +155,7 @@ impl Gateway {
             target,
             facts: &facts,
             intent: self.rules.intent(),
-            table: self.fabric.routes.peek(self.region()),
+            table: self.fabric.routes.cached_table(self.region()),
         });
         // A request that goes nowhere is recorded too, because operators ask why.
         let from = &self.me.region;
@@ -168,7 +168,7 @@ impl Gateway {
             DecidedRequest { request: &request, facts: &facts, decision: &decision, record };
         let is_forwarded = arrived.purpose != Purpose::Observe;
         let kept = is_forwarded.then(|| self.keep_copy_in_case_hints_are_wrong(decided)).flatten();
-        if let Some(reason) = decision.rejection() {
+        if let Some(reason) = decision.reason_if_no_region_gets_it() {
             return Err(MessageRejection { is_recorded: true, ..reject(reason) });
         }
         let regions: Vec<RegionId> = decision.accepted().cloned().collect();

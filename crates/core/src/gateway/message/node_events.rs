@@ -78,7 +78,7 @@ impl EventRouting<'_> {
     fn leads_to(self, region: &RegionId, event: &EventSubject, ours: &RegionId) -> bool {
         let asked = as_request(Direction::Export, ours, region, event);
         matches!(self.policy.judge(&asked), Verdict::Ruled(Effect::Allow, _))
-            && self.table.is_some_and(|table| table.region(region).is_some())
+            && self.table.is_some_and(|table| table.route_to_region(region).is_some())
     }
 }
 
@@ -157,7 +157,7 @@ impl Gateway {
             let message = Undelivered::Message { subject, request: None, size };
             return self.drop_message(message, DropReason::FrameTooLarge);
         }
-        let table = self.fabric.routes.peek(self.region());
+        let table = self.fabric.routes.cached_table(self.region());
         let routing = EventRouting { policy: self.policy(), table };
         let regions = self.decider().event_destinations(&event.subject, routing);
         let local = LocalRequest { subject, request: None, size };

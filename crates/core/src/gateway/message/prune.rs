@@ -87,7 +87,8 @@ impl Decider<'_> {
         let can_keep = || self.ledger.fallbacks().has_room(region);
         match &found.verdict {
             Verdict::Accepted => {
-                asked.table.is_some_and(|table| table.region(region).is_some()) && can_keep()
+                asked.table.is_some_and(|table| table.route_to_region(region).is_some())
+                    && can_keep()
             }
             Verdict::Rejected(Rejection::OwnRegion) if region == self.view.region() => {
                 match self.hints.listing(&asked.head.collective, node, self.view) {

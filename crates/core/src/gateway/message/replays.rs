@@ -202,7 +202,7 @@ impl Gateway {
         loop {
             let late = self.traffic.replays.give_up_late(self.now.mono);
             for sibling in late.into_iter().filter_map(|link| self.peers.at(link)) {
-                self.siblings.on_late(&sibling.hello().gateway, self.now.mono);
+                self.siblings.on_sibling_late_on_link(&sibling.hello().gateway, self.now.mono);
             }
             if !self.broker.has_room(&self.config.limits) {
                 return;

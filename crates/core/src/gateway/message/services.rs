@@ -85,7 +85,7 @@ impl Decider<'_> {
             }
             let (region, collective) = (&candidate.region, &asked.head.collective);
             let offers = self.view.offers_service(region, collective, agent);
-            let route = asked.table.and_then(|table| table.region(&candidate.region));
+            let route = asked.table.and_then(|table| table.route_to_region(&candidate.region));
             if let Some(route) = route.filter(|_| offers) {
                 let way = (route.cost, index);
                 cheapest = Some(cheapest.map_or(way, |best| best.min(way)));

@@ -222,8 +222,9 @@ impl Gateway {
         } else if !self.send_towards(&question.to.clone(), Control::Question(question.clone())) {
             return self.actions.push(ended(ticket, Err(AskFailure::NoRoute)));
         }
-        let table = self.fabric.routes.peek(&self.me.region);
-        let travel = self.peers.travel_time(table.and_then(|table| table.gateway(&question.to)));
+        let table = self.fabric.routes.cached_table(&self.me.region);
+        let travel =
+            self.peers.travel_time(table.and_then(|table| table.route_to_gateway(&question.to)));
         let deadline = self.now.mono + timeout.min(PATIENCE_MAX) + travel;
         let open = OpenQuestion { ticket, question, deadline, parts: Vec::new(), refusal: None };
         self.questions.open.insert(number, open);
@@ -234,7 +235,7 @@ impl Gateway {
         let peer = self.peers.get(gateway).filter(|peer| peer.link().is_some());
         let direct = peer.map(|peer| peer.is_suspect());
         let table = self.fabric.routes.get_or_compute_table(&self.me.gateway, &self.me.region);
-        let routed = table.gateway(gateway).map(crate::Route::is_suspect);
+        let routed = table.route_to_gateway(gateway).map(crate::Route::is_suspect);
         direct.into_iter().chain(routed).min() == Some(true)
     }
 

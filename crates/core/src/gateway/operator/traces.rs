@@ -19,8 +19,9 @@ const REPLY_TO: &str = "probe";
 impl Gateway {
     /// Traces the path to a region. [`Action::Traced`] follows within the timeout.
     pub(crate) fn on_trace(&mut self, asked: QuestionKey, to: RegionId, timeout: Duration) {
-        let table = self.fabric.routes.peek(&self.me.region);
-        let timeout = timeout + self.peers.travel_time(table.and_then(|table| table.region(&to)));
+        let table = self.fabric.routes.cached_table(&self.me.region);
+        let timeout =
+            timeout + self.peers.travel_time(table.and_then(|table| table.route_to_region(&to)));
         let first = entry(&self.me, self.now, self.now);
         let trace = NewTrace { asked, to: to.clone(), timeout, first };
         let id = match self.probes.begin(trace, self.now) {

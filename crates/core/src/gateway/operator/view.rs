@@ -225,7 +225,7 @@ impl Overview<'_> {
         let advertised = self.view.adverts.database().topology(gateway);
         let known = self.members.get(gateway);
         let member = known.map(|known| &known.member);
-        let table = self.view.fabric.routes.peek(&self.view.me.region);
+        let table = self.view.fabric.routes.cached_table(&self.view.me.region);
         let observes = self.view.adverts.database().observes(gateway);
         let region = advertised.map(|(region, _)| region).or(member.map(|member| &member.region));
         Some(MemberView {
@@ -258,7 +258,7 @@ impl Overview<'_> {
             address_source: region
                 .and_then(|region| self.gossip.address_source(gateway, region, self.view.now.mono)),
             route: table
-                .and_then(|table| table.gateway(gateway))
+                .and_then(|table| table.route_to_gateway(gateway))
                 .filter(|route| !route.is_suspect())
                 .cloned(),
         })
@@ -283,7 +283,7 @@ impl Overview<'_> {
             views.entry(region).or_insert_with(|| self.empty_region(region)).gateways += 1;
         }
         // Gossip may never have reported the gateways of a region that is reached through others.
-        for (region, _) in self.view.adverts.roster().absent() {
+        for (region, _) in self.view.adverts.roster().absent_regions() {
             let view = views.entry(region).or_insert_with(|| self.empty_region(region));
             view.gateways = view.gateways.max(1);
         }
@@ -307,8 +307,8 @@ impl Overview<'_> {
             .view
             .fabric
             .routes
-            .peek(&self.view.me.region)
-            .and_then(|table| table.region(region));
+            .cached_table(&self.view.me.region)
+            .and_then(|table| table.route_to_region(region));
         RegionView {
             region: region.clone(),
             ours: *region == self.view.me.region,

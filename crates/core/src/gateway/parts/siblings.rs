@@ -37,7 +37,7 @@ use std::{collections::BTreeSet, num::NonZeroU32, time::Duration};
 
 use self::{
     beacons::{Beacons, is_about_beacons},
-    connections::BrokerPings,
+    connections::BrokerPingState,
     joins::NewJoins,
     records::Records,
 };
@@ -55,7 +55,7 @@ pub(crate) struct Siblings {
 
     /// The task that looks for a second cluster. Depends on links, adverts, our broker and beacons.
     clusters: Task,
-    pings: BrokerPings,
+    pings: BrokerPingState,
     /// The siblings that only this gateway's files or gossip have named, and whose ping has no result
     /// yet. Limit: [`crate::Limits::gateways_max`].
     remembered: BTreeSet<GatewayId>,
@@ -81,7 +81,7 @@ impl Siblings {
             beacons: Beacons::new(config, now),
             joins: NewJoins::default(),
             clusters: Task::default(),
-            pings: BrokerPings::default(),
+            pings: BrokerPingState::default(),
             remembered: BTreeSet::new(),
             troubles: BrokerTroubles::default(),
             broken_connections: None,
@@ -103,7 +103,7 @@ impl Siblings {
         if self.take_beacon(beacon.clone(), view.config, view.now) {
             if is_sibling {
                 self.on_beacon_of_sibling(&beacon, view.config, view.now.mono);
-                if self.needs_trial_ping(&beacon.gateway) {
+                if self.is_not_known_to_answer_pings(&beacon.gateway) {
                     actions.push(Action::PingOnBroker { gateway: beacon.gateway });
                 }
             }
@@ -114,7 +114,7 @@ impl Siblings {
             });
         }
         if is_sibling && beacon.joined && beacon.gateway != view.me.gateway {
-            self.on_unproven_beacon(beacon, view, actions);
+            self.on_beacon_that_may_be_replayed(beacon, view, actions);
         }
         None
     }
@@ -124,7 +124,7 @@ impl Siblings {
     /// All beacons of a sibling with a wrong clock look like that. Such a sibling still takes
     /// replies from the queue group, so counts must include it once its link or a ping shows that
     /// it is running.
-    fn on_unproven_beacon(
+    fn on_beacon_that_may_be_replayed(
         &mut self,
         beacon: Beacon,
         view: FabricView<'_>,
@@ -133,8 +133,8 @@ impl Siblings {
         self.forget_earlier_incarnation(&beacon);
         let peer = view.peers.get(&beacon.gateway).filter(|peer| peer.works());
         if peer.is_some_and(|peer| peer.hello().incarnation <= beacon.incarnation) {
-            self.on_running_member(&beacon.gateway, view.config, view.now.mono);
-        } else if self.await_proof(&beacon.gateway, view.config) {
+            self.count_as_queue_group_member(&beacon.gateway, view.config, view.now.mono);
+        } else if self.await_ping_as_proof_of_membership(&beacon.gateway, view.config) {
             actions.push(Action::PingOnBroker { gateway: beacon.gateway });
         }
     }
@@ -161,7 +161,7 @@ impl Siblings {
     /// The hub must not report that it is ready before then, because in a rolling restart the
     /// operator would next stop the sibling, and cut off these spokes. The hub has to learn of them
     /// from the sibling, because spokes cannot tell it which other spokes exist.
-    pub(crate) fn awaits_spokes(&self, view: FabricView<'_>) -> bool {
+    pub(crate) fn lacks_links_to_spokes_of_sibling(&self, view: FabricView<'_>) -> bool {
         let mut siblings = self.forwarding_siblings();
         let is_linked = |gateway: &GatewayId| {
             view.peers.get(gateway).is_some_and(|peer| peer.is_adjacent() && peer.is_synchronised())
@@ -184,7 +184,7 @@ impl Siblings {
     /// Handles a gateway that has shut down cleanly.
     pub(crate) fn on_goodbye(&mut self, gateway: &GatewayId, now: Duration) {
         self.forget_beacon(gateway);
-        self.on_process_ending(gateway, now);
+        self.on_sibling_shutting_down(gateway, now);
     }
 
     /// Handles a change of links or adverts.
@@ -201,11 +201,11 @@ impl Siblings {
         self.joins.review(view.adverts.database(), view.now.mono);
     }
 
-    pub(crate) fn clusters_task(&self) -> &Task {
+    pub(crate) fn second_cluster_check_task(&self) -> &Task {
         &self.clusters
     }
 
-    pub(crate) fn connections_task(&self) -> &Task {
+    pub(crate) fn connection_review_task(&self) -> &Task {
         &self.pings.task
     }
 }

@@ -40,11 +40,11 @@ proptest! {
         let table = Table::new(&graph, &name(from), graph.origin(&region(origin)));
         let backup = |route: Option<&Route>| route.and_then(|best| best.backup.clone());
         for to in (0..plan.count()).filter(|to| *to != from) {
-            let fast = backup(table.gateway(&name(to)));
+            let fast = backup(table.route_to_gateway(&name(to)));
             prop_assert_eq!(fast, slow(&plan, from, &[to], origin), "{} to {}", from, to);
         }
         for to in 0..REGIONS {
-            let fast = backup(table.region(&region(to)));
+            let fast = backup(table.route_to_region(&region(to)));
             let slow = slow(&plan, from, &ends_of(&plan, from, to), origin);
             prop_assert_eq!(fast, slow, "{} to r{}", from, to);
         }
@@ -62,7 +62,7 @@ fn plan(homes: &[usize], edges: &[(usize, usize, u32)]) -> Plan {
 fn backup(plan: &Plan, to: usize) -> Option<Backup> {
     let graph = plan.graph();
     let table = Table::new(&graph, &name(0), graph.origin(&region(0)));
-    table.region(&region(to)).unwrap().backup.clone()
+    table.route_to_region(&region(to)).unwrap().backup.clone()
 }
 
 fn over(next_hop: GatewayId, cost: u32, node_protecting: bool) -> Option<Backup> {

@@ -17,7 +17,7 @@ proptest! {
         let graph = plan.graph();
         let table = Table::new(&graph, &name(from), graph.origin(&region(origin)));
         for to in (0..plan.count()).filter(|to| *to != from) {
-            let fast = table.gateway(&name(to)).map(|route| (route.cost, route.next_hops.clone()));
+            let fast = table.route_to_gateway(&name(to)).map(|route| (route.cost, route.next_hops.clone()));
             let slow = plan.shortest(from, &[to], origin, true);
             let slow = slow.map(|best| (best.cost, names(best.paths.iter().map(|path| path[1]))));
             prop_assert_eq!(fast, slow, "{} to {}", from, to);
@@ -33,10 +33,10 @@ proptest! {
         let graph = plan.graph();
         let table = Table::new(&graph, &name(from), graph.origin(&region(origin)));
         for to in 0..REGIONS {
-            let fast = table.region(&region(to)).map(|route| (route.cost, route.ends.clone()));
+            let fast = table.route_to_region(&region(to)).map(|route| (route.cost, route.ends.clone()));
             let slow = (0..plan.count())
                 .filter(|end| *end != from && plan.home(*end) == to && plan.is_usable(*end))
-                .filter_map(|end| Some((table.gateway(&name(end))?.cost, end)));
+                .filter_map(|end| Some((table.route_to_gateway(&name(end))?.cost, end)));
             let least = slow.clone().map(|(cost, _)| cost).min();
             let slow = least.map(|least| {
                 (least, names(slow.filter(|(cost, _)| *cost == least).map(|(_, end)| end)))
@@ -54,11 +54,11 @@ proptest! {
         let table = |at: usize| Table::new(&graph, &name(at), graph.origin(&region(origin)));
         // A gateway that can publish in its own region never needs a route there.
         for to in (0..REGIONS).filter(|to| *to != origin) {
-            let Some(route) = table(from).region(&region(to)).cloned() else { continue };
+            let Some(route) = table(from).route_to_region(&region(to)).cloned() else { continue };
             let (mut at, mut left) = (from, route.cost);
             while left > 0 {
                 let here = table(at);
-                let next = here.region(&region(to)).unwrap().next_hops.first().unwrap().clone();
+                let next = here.route_to_region(&region(to)).unwrap().next_hops.first().unwrap().clone();
                 let next = (0..plan.count()).find(|index| name(*index) == next).unwrap();
                 let step = plan.link(at, next).unwrap();
                 prop_assert!(step <= left, "{} to r{}", from, to);
@@ -94,10 +94,10 @@ fn an_adjacency_counts_only_if_both_ends_advertise_it() {
 #[test]
 fn a_region_without_transit_is_a_destination_but_not_a_hop() {
     let mut plan = line();
-    assert!(table(&plan).region(&region(1)).is_some());
-    assert!(table(&plan).region(&region(2)).is_none());
+    assert!(table(&plan).route_to_region(&region(1)).is_some());
+    assert!(table(&plan).route_to_region(&region(2)).is_none());
     plan.transit[1] = true;
-    assert_eq!(table(&plan).region(&region(2)).unwrap().cost, 2);
+    assert_eq!(table(&plan).route_to_region(&region(2)).unwrap().cost, 2);
 }
 
 #[test]
@@ -106,8 +106,12 @@ fn the_largest_costs_do_not_overflow() {
     plan.transit[1] = true;
     plan.edges = vec![(0, 1, u32::MAX), (1, 2, u32::MAX)];
     let far = table(&plan);
-    assert_eq!(far.region(&region(2)).unwrap().cost, u32::MAX, "the largest possible cost");
+    assert_eq!(
+        far.route_to_region(&region(2)).unwrap().cost,
+        u32::MAX,
+        "the largest possible cost"
+    );
     plan.edges.push((0, 2, u32::MAX));
     let direct = table(&plan);
-    assert_eq!(direct.region(&region(2)).unwrap().next_hops, BTreeSet::from([name(2)]));
+    assert_eq!(direct.route_to_region(&region(2)).unwrap().next_hops, BTreeSet::from([name(2)]));
 }

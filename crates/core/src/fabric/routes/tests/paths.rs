@@ -19,7 +19,7 @@ proptest! {
         for ways in paths(&graph, &name(from), origin, &[region(0), region(1)].into()) {
             let of = |usage| ways.ways.iter().filter(move |way| way.usage == usage);
             let names = |usage| of(usage).map(|way| way.via.clone()).collect::<Vec<GatewayId>>();
-            let route = table.region(&ways.region);
+            let route = table.route_to_region(&ways.region);
             let next_hops: Vec<_> = route.iter().flat_map(|best| best.next_hops.clone()).collect();
             prop_assert_eq!(names(PathUse::Best), next_hops);
             let backup = route.and_then(|best| best.backup.clone());

@@ -185,7 +185,7 @@ proptest! {
         let graph = plan.graph();
         let mut frame = draft.frame(&plan);
         let table = Table::new(&graph, &name(draft.from), graph.origin(&frame.end.creator.region));
-        let Some(route) = table.region(&region(draft.to)) else { return Ok(()) };
+        let Some(route) = table.route_to_region(&region(draft.to)) else { return Ok(()) };
         let Some(backup) = &route.backup else { return Ok(()) };
         let mut at = draft.from;
         loop {

@@ -168,7 +168,7 @@ fn in_a_mesh_a_change_between_two_other_gateways_only_updates_the_table() {
         let before = routes.get_or_compute_table(&name(0), &region(0)).clone();
         let changed = told.happen(&Happening::Says(a, b, cost));
         assert!(told.tell(&mut routes, &changed), "{a} {b}");
-        assert!(routes.peek(&region(0)).is_some(), "{a} {b}: updated, not removed");
+        assert!(routes.cached_table(&region(0)).is_some(), "{a} {b}: updated, not removed");
         let scratch = told.graph();
         let wanted = Table::new(&scratch, &name(0), scratch.origin(&region(0)));
         assert_eq!(routes.get_or_compute_table(&name(0), &region(0)), &wanted, "{before:?}");

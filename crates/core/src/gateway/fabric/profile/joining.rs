@@ -43,7 +43,7 @@ impl Profile<'_> {
     /// spoke has had time to dial it again.
     fn join_wait(&self) -> Duration {
         let periods = &self.view.config.periods;
-        let spokes = if self.siblings.awaits_spokes(self.view) {
+        let spokes = if self.siblings.lacks_links_to_spokes_of_sibling(self.view) {
             periods.dial_backoff_max
         } else {
             Duration::ZERO
@@ -63,6 +63,6 @@ impl Profile<'_> {
             || !self.view.adverts.database().topologies().any(|(_, region, _)| region != ours);
         peers.peek().is_some()
             && (peers.any(|peer| peer.region() != ours) || alone())
-            && !self.siblings.awaits_spokes(self.view)
+            && !self.siblings.lacks_links_to_spokes_of_sibling(self.view)
     }
 }

@@ -98,7 +98,7 @@ impl<'a> Assumptions<'a> {
             }
             at = next;
             let table = graph.table(&at, &frame.end.creator.region);
-            let Some(route) = table.region(&frame.end.to) else { break };
+            let Some(route) = table.route_to_region(&frame.end.to) else { break };
             let seen =
                 |peer: &&GatewayId| *peer == entry || legs.iter().any(|leg| leg.to == **peer);
             let fit: Vec<&GatewayId> = route.next_hops.iter().filter(|peer| !seen(peer)).collect();

@@ -96,7 +96,7 @@ impl Explainer<'_> {
         let prefer = end.prefer.as_ref().filter(other);
         let publishes = *to == end.creator.region && (!first_hand || self.broker.is_up());
         let step = next_routing_step(&frame, &RoutingContext { publishes, prefer, open, table });
-        let route = table.region(to);
+        let route = table.route_to_region(to);
         let path = match &step {
             RoutingStep::Hop(peer) => assumptions.path(&frame, entry, peer),
             RoutingStep::Publish | RoutingStep::Wait | RoutingStep::Drop(_) => Vec::new(),
@@ -107,7 +107,7 @@ impl Explainer<'_> {
                 let among = |route: Option<&Route>| {
                     route.is_some_and(|route| route.next_hops.contains(&peer))
                 };
-                let preferred = prefer.and_then(|gateway| table.gateway(gateway));
+                let preferred = prefer.and_then(|gateway| table.route_to_gateway(gateway));
                 NextStep::Hop { backup: !among(route) && !among(preferred), peer }
             }
             RoutingStep::Wait => NextStep::Wait,

@@ -71,7 +71,8 @@ impl Counting {
             group.on_left(now);
             reports.extend(queries.all().cloned());
         }
-        queries.advance(siblings.first_unproven_discovery().filter(|_| broker.is_up()), now);
+        queries
+            .advance(siblings.time_of_first_unproven_discovery().filter(|_| broker.is_up()), now);
         if !broker.is_up() {
             group.on_disconnected();
             reports.extend(queries.take_due());

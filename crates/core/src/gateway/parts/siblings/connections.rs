@@ -34,7 +34,7 @@ pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state of the pings through the broker.
 #[derive(Debug, Default)]
-pub(super) struct BrokerPings {
+pub(super) struct BrokerPingState {
     /// The siblings that count as members of the queue groups if they answer a ping. Limit:
     /// [`crate::Limits::gateways_max`].
     unproven: BTreeSet<GatewayId>,
@@ -48,7 +48,7 @@ pub(super) struct BrokerPings {
 
 /// The state of a sibling according to its link and its adverts, rather than the broker.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct SiblingStatus {
+pub(crate) struct SiblingLinkAndAdvert {
     /// When it was last heard on its link; `None` without a working link.
     pub(crate) link_heard: Option<Duration>,
     /// True if it advertises a broker, and does not drain.
@@ -61,7 +61,7 @@ pub(crate) struct SiblingStatus {
 
 /// The result of [`Siblings::review_watches`].
 #[derive(Debug, Default)]
-pub(crate) struct ConnectionReview {
+pub(crate) struct ConnectionReviewResult {
     /// The gateways to ping now.
     pub(crate) pings: Vec<GatewayId>,
     pub(crate) troubles: BrokerTroubles,
@@ -76,7 +76,12 @@ pub(crate) struct ConnectionReview {
 
 impl Siblings {
     /// Begins to watch a sibling, unless it is watched already.
-    pub(super) fn watch(&mut self, gateway: &GatewayId, config: &Config, now: Duration) {
+    pub(super) fn start_watching_connection(
+        &mut self,
+        gateway: &GatewayId,
+        config: &Config,
+        now: Duration,
+    ) {
         if !self.watches_connection_of(gateway)
             && self.records.connections_mut().count() < config.limits.gateways_max
         {
@@ -90,15 +95,22 @@ impl Siblings {
         config: &Config,
         now: Duration,
     ) {
-        self.watch(&beacon.gateway, config, now);
-        self.change_watch(&beacon.gateway, |watched| watched.on_beacon(beacon, now));
+        self.start_watching_connection(&beacon.gateway, config, now);
+        self.update_watched_connection(&beacon.gateway, |watched| watched.on_beacon(beacon, now));
     }
 
     /// Notes a sibling that may be in the queue groups. Returns true if a ping has to show that it runs.
-    pub(super) fn await_proof(&mut self, gateway: &GatewayId, config: &Config) -> bool {
+    pub(super) fn await_ping_as_proof_of_membership(
+        &mut self,
+        gateway: &GatewayId,
+        config: &Config,
+    ) -> bool {
         let is_needed = self.pings.can_ping
             && self.pings.unproven.len() < config.limits.gateways_max
-            && !self.records.connection(gateway).is_some_and(WatchedConnection::is_member);
+            && !self
+                .records
+                .connection(gateway)
+                .is_some_and(WatchedConnection::is_queue_group_member);
         if is_needed {
             self.pings.unproven.insert(gateway.clone());
         }
@@ -116,15 +128,15 @@ impl Siblings {
     }
 
     /// Counts a sibling as a member of the queue groups, unless it is one already.
-    pub(super) fn on_running_member(
+    pub(super) fn count_as_queue_group_member(
         &mut self,
         gateway: &GatewayId,
         config: &Config,
         now: Duration,
     ) {
-        self.watch(gateway, config, now);
+        self.start_watching_connection(gateway, config, now);
         if let Some(watched) =
-            self.records.connection_mut(gateway).filter(|watched| !watched.is_member())
+            self.records.connection_mut(gateway).filter(|watched| !watched.is_queue_group_member())
         {
             *watched = WatchedConnection::new(now);
             watched.joined = Some(true);
@@ -133,8 +145,8 @@ impl Siblings {
     }
 
     /// Pings a sibling that is late on its link, without waiting for its next beacon.
-    pub(crate) fn on_late(&mut self, gateway: &GatewayId, now: Duration) {
-        self.change_watch(gateway, WatchedConnection::begin_pings);
+    pub(crate) fn on_sibling_late_on_link(&mut self, gateway: &GatewayId, now: Duration) {
+        self.update_watched_connection(gateway, WatchedConnection::begin_pings);
         // The callers run after the review of connections, and no further event may follow. So set
         // a deadline, which makes the driver call again.
         if self.records.connection(gateway).is_some() {
@@ -143,13 +155,13 @@ impl Siblings {
     }
 
     pub(crate) fn on_link_silent(&mut self, gateway: &GatewayId, now: Duration) {
-        self.change_watch(gateway, |watched| watched.silent_since = Some(now));
-        self.on_late(gateway, now);
+        self.update_watched_connection(gateway, |watched| watched.silent_since = Some(now));
+        self.on_sibling_late_on_link(gateway, now);
     }
 
     /// Handles a link that the other host has closed, as it does when a process ends.
     pub(crate) fn on_link_closed(&mut self, gateway: &GatewayId, now: Duration) {
-        self.change_watch(gateway, |watched| {
+        self.update_watched_connection(gateway, |watched| {
             watched.silent_since = None;
             watched.is_closed_by_host = true;
             watched.next_ping = now;
@@ -184,7 +196,7 @@ impl Siblings {
     /// Looks for a dead connection of this gateway, as after a reconnect.
     pub(crate) fn on_reader_lost(&mut self, me: &GatewayId, now: Duration) {
         self.records.enter(me).connection.get_or_insert_with(|| WatchedConnection::new(now));
-        self.change_watch(me, WatchedConnection::begin_pings);
+        self.update_watched_connection(me, WatchedConnection::begin_pings);
     }
 
     /// Ends the watch of a sibling that shuts down, unless it may leave a connection in the queue groups.
@@ -193,13 +205,15 @@ impl Siblings {
     /// connection from before the sibling's last restart, or one that the sibling could no longer close. In
     /// both cases no beacon has shown it outside the groups, so it stays a member until a ping finds no
     /// subscriber.
-    pub(super) fn on_process_ending(&mut self, gateway: &GatewayId, now: Duration) {
-        let is_member = self.records.connection(gateway).is_some_and(WatchedConnection::is_member);
-        let may_leave_one = (self.pings.can_ping && is_member) || self.swallows_pings(gateway);
+    pub(super) fn on_sibling_shutting_down(&mut self, gateway: &GatewayId, now: Duration) {
+        let is_queue_group_member =
+            self.records.connection(gateway).is_some_and(WatchedConnection::is_queue_group_member);
+        let may_leave_one =
+            (self.pings.can_ping && is_queue_group_member) || self.swallows_pings(gateway);
         if !may_leave_one {
             return self.end_watch(gateway);
         }
-        self.change_watch(gateway, |watched| {
+        self.update_watched_connection(gateway, |watched| {
             watched.begin_pings();
             // The process needs a moment to exit, and its answer would postpone the next ping by seconds.
             watched.next_ping = now + PING_INTERVAL;
@@ -209,7 +223,7 @@ impl Siblings {
     }
 
     fn end_watch(&mut self, gateway: &GatewayId) {
-        self.change_watch(gateway, |watched| watched.state = ConnectionState::Gone);
+        self.update_watched_connection(gateway, |watched| watched.state = ConnectionState::Gone);
     }
 
     /// Starts all watches again, because this gateway has heard nothing while it had no broker.
@@ -224,14 +238,14 @@ impl Siblings {
         self.pings.task.wake();
     }
 
-    pub(crate) fn on_ping_report(
+    pub(crate) fn on_broker_ping_event(
         &mut self,
         ping: &BrokerPing,
         config: &Config,
         now: Duration,
         actions: &mut Vec<Action>,
     ) {
-        actions.extend(self.check_remembered(ping, config, now));
+        actions.extend(self.ping_remembered_siblings(ping, config, now));
         let me = &config.gateway;
         match ping {
             BrokerPing::Subscribed => {
@@ -245,25 +259,27 @@ impl Siblings {
             BrokerPing::Answered(gateway) if gateway == me => self.end_watch(me),
             BrokerPing::Answered(gateway) => {
                 if self.pings.unproven.remove(gateway) {
-                    self.on_running_member(gateway, config, now);
+                    self.count_as_queue_group_member(gateway, config, now);
                 }
-                self.change_watch(gateway, |watched| watched.on_answer(now));
+                self.update_watched_connection(gateway, |watched| watched.on_ping_answered(now));
             }
             // This gateway never answers its own pings, so a single swallowed one proves a dead connection.
             // That has taken replies until now, even if the broker drops it before the timeout.
             BrokerPing::NoSubscriber(gateway) if gateway == me && self.swallows_pings(me) => {
-                self.change_watch(me, |watched| {
+                self.update_watched_connection(me, |watched| {
                     watched.on_no_subscriber();
                     watched.state = ConnectionState::Dropped { was_lost: true };
                 });
             }
             BrokerPing::NoSubscriber(gateway) => {
                 self.pings.unproven.remove(gateway);
-                self.change_watch(gateway, WatchedConnection::on_no_subscriber);
+                self.update_watched_connection(gateway, WatchedConnection::on_no_subscriber);
             }
             BrokerPing::Handled(gateway) => {
                 let was_known = self.swallows_pings(me);
-                self.change_watch(gateway, |watched| watched.on_handled(now));
+                self.update_watched_connection(gateway, |watched| {
+                    watched.on_ping_processed_by_broker(now)
+                });
                 if !was_known && self.swallows_pings(me) {
                     self.hasten_beacon();
                 }
@@ -275,43 +291,52 @@ impl Siblings {
     /// report.
     pub(super) fn review_watches(
         &mut self,
-        signs_of: impl Fn(&GatewayId) -> SiblingStatus,
+        status_of: impl Fn(&GatewayId) -> SiblingLinkAndAdvert,
         config: &Config,
         now: Duration,
-    ) -> ConnectionReview {
-        let mut review = ConnectionReview::default();
+    ) -> ConnectionReviewResult {
+        let mut review = ConnectionReviewResult::default();
         let mut deadlines = Vec::new();
         self.records.update(|gateway, record| {
             let Some(watched) = &mut record.connection else { return };
-            let signs = signs_of(gateway);
-            review.has_broken |= watched.advance(signs, config, now);
-            review.may_be_split |= watched.review_absence() && watched.takes_messages(signs);
-            if !watched.is_member() || matches!(watched.state, ConnectionState::Lost { .. }) {
+            let status = status_of(gateway);
+            review.has_broken |= watched.apply_timeouts_and_status(status, config, now);
+            review.may_be_split |= watched.note_absence_and_suspect_split()
+                && watched.may_take_queue_group_messages(status);
+            if !watched.is_queue_group_member()
+                || matches!(watched.state, ConnectionState::Lost { .. })
+            {
                 watched.discoveries.clear();
             }
-            if watched.discoveries.take_ping(now) {
+            if watched.discoveries.take_due_ping(now) {
                 review.pings.push(gateway.clone());
             }
-            deadlines.extend(watched.discoveries.next_ping());
+            deadlines.extend(watched.discoveries.next_ping_time());
             // If a sibling's machine also ran a server, the cluster drops both at once, but the
             // node list needs some seconds to show that server's nodes as offline. The sibling is
             // reported as lost until then, so that clients keep doubting the region.
             let awaits_list = watched
-                .end_of_wait_for_list(signs, now)
+                .end_of_wait_for_node_list(status, now)
                 .filter(|_| self.pings.has_unread_server && *gateway != config.gateway);
             deadlines.extend(awaits_list);
-            watched.report(gateway, signs, awaits_list.is_some(), &mut review.troubles);
+            watched.add_to_troubles_if_faulty(
+                gateway,
+                status,
+                awaits_list.is_some(),
+                &mut review.troubles,
+            );
             if *gateway != config.gateway
                 && watched.may_be_connected()
-                && watched.takes_messages(signs)
+                && watched.may_take_queue_group_messages(status)
             {
                 review.members.push((gateway.clone(), watched.incarnation));
             }
             // The watch of our own connection must end, because the readers do not open before then.
-            let may_be_hidden = *gateway != config.gateway && watched.may_be_hidden(now);
+            let may_be_hidden_by_split =
+                *gateway != config.gateway && watched.may_be_hidden_by_split(now);
             if watched.state == ConnectionState::Alive {
-                deadlines.push(watched.beacon_deadline(config));
-            } else if watched.needs_pings(signs, now) || may_be_hidden {
+                deadlines.push(watched.time_when_beacon_is_overdue(config));
+            } else if watched.needs_pings(status, now) || may_be_hidden_by_split {
                 if watched.next_ping <= now {
                     watched.next_ping = now + PING_INTERVAL;
                     if self.pings.can_ping {
@@ -319,7 +344,7 @@ impl Siblings {
                     }
                 }
                 deadlines.push(watched.next_ping);
-            } else if !signs.has_broker && awaits_list.is_none() {
+            } else if !status.has_broker && awaits_list.is_none() {
                 // Keep the watch while the gateway's advert names a broker, because that advert
                 // would only start a new one.
                 record.connection = None;
@@ -329,7 +354,11 @@ impl Siblings {
         review
     }
 
-    fn change_watch(&mut self, gateway: &GatewayId, change: impl FnOnce(&mut WatchedConnection)) {
+    fn update_watched_connection(
+        &mut self,
+        gateway: &GatewayId,
+        change: impl FnOnce(&mut WatchedConnection),
+    ) {
         if let Some(watched) = self.records.connection_mut(gateway) {
             change(watched);
             self.pings.task.wake();

@@ -31,7 +31,7 @@ pub(super) struct UnprovenDiscoveries {
 
 impl Siblings {
     /// Notes that this gateway has published a discovery.
-    pub(crate) fn on_discovery(&mut self, now: Duration) {
+    pub(crate) fn on_discovery_published(&mut self, now: Duration) {
         let all = self.records.connections_mut().map(|watched| &mut watched.discoveries);
         for unproven in all.filter(|unproven| unproven.answers_pings) {
             unproven.unpinged.get_or_insert(now);
@@ -41,13 +41,16 @@ impl Siblings {
         }
     }
 
-    /// Returns the earliest [`UnprovenDiscoveries::since`] of all siblings.
-    pub(crate) fn first_unproven_discovery(&self) -> Option<Duration> {
-        self.records.connections().filter_map(|watched| watched.discoveries.since()).min()
+    /// Returns the earliest [`UnprovenDiscoveries::time_of_first_unproven`] of all siblings.
+    pub(crate) fn time_of_first_unproven_discovery(&self) -> Option<Duration> {
+        self.records
+            .connections()
+            .filter_map(|watched| watched.discoveries.time_of_first_unproven())
+            .min()
     }
 
     /// Returns true if it is not known that a sibling answers pings. Counts wait only for one that does.
-    pub(super) fn needs_trial_ping(&self, gateway: &GatewayId) -> bool {
+    pub(super) fn is_not_known_to_answer_pings(&self, gateway: &GatewayId) -> bool {
         let watched = self.records.connection(gateway);
         self.pings.can_ping && watched.is_some_and(|watched| !watched.discoveries.answers_pings)
     }
@@ -55,18 +58,18 @@ impl Siblings {
 
 impl UnprovenDiscoveries {
     /// Returns the time of the first discovery whose ping has no result yet.
-    pub(super) fn since(&self) -> Option<Duration> {
+    pub(super) fn time_of_first_unproven(&self) -> Option<Duration> {
         self.pinged.or(self.unpinged)
     }
 
-    pub(super) fn next_ping(&self) -> Option<Duration> {
+    pub(super) fn next_ping_time(&self) -> Option<Duration> {
         let pause = if self.pinged.is_some() { PING_INTERVAL } else { SPACING };
-        self.since().map(|_| self.last_ping + pause)
+        self.time_of_first_unproven().map(|_| self.last_ping + pause)
     }
 
     /// Returns true if a ping is due, which the caller must then send.
-    pub(super) fn take_ping(&mut self, now: Duration) -> bool {
-        let is_due = self.next_ping().is_some_and(|due| due <= now);
+    pub(super) fn take_due_ping(&mut self, now: Duration) -> bool {
+        let is_due = self.next_ping_time().is_some_and(|due| due <= now);
         if is_due {
             self.pinged = self.pinged.or_else(|| self.unpinged.take());
             self.last_ping = now;
@@ -74,7 +77,7 @@ impl UnprovenDiscoveries {
         is_due
     }
 
-    pub(super) fn on_answer(&mut self) {
+    pub(super) fn on_ping_answered(&mut self) {
         self.answers_pings = true;
         self.pinged = None;
     }

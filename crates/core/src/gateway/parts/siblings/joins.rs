@@ -66,7 +66,7 @@ impl<'a> NativeJoins<'a> {
             topology.native.iter().map(move |other| (region, other))
         });
         // The link to a lost region may return while a frame waits for it.
-        let lost = database.roster.absent();
+        let lost = database.roster.absent_regions();
         let lost = lost.flat_map(|(region, lost)| lost.native.iter().map(move |to| (region, to)));
         Self(joins.chain(lost).collect())
     }
@@ -95,7 +95,8 @@ impl<'a> NativeJoins<'a> {
         if self.is_empty() {
             return;
         }
-        let routed = |region: &RegionId| table.is_some_and(|table| table.region(region).is_some());
+        let routed =
+            |region: &RegionId| table.is_some_and(|table| table.route_to_region(region).is_some());
         let mut kept: Vec<RegionId> = Vec::new();
         for near in [true, false] {
             for Candidate { region, verdict } in candidates.iter_mut() {

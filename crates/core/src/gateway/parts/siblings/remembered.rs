@@ -42,7 +42,7 @@ impl Siblings {
 
     /// Pings the remembered siblings, and begins to watch those that swallow their ping. One that runs is
     /// known from its beacons, and one without a connection must not delay any count.
-    pub(super) fn check_remembered(
+    pub(super) fn ping_remembered_siblings(
         &mut self,
         ping: &BrokerPing,
         config: &Config,
@@ -58,8 +58,8 @@ impl Siblings {
             }
             BrokerPing::Handled(gateway) => {
                 if self.remembered.remove(gateway) {
-                    self.watch(gateway, config, now);
-                    self.on_late(gateway, now);
+                    self.start_watching_connection(gateway, config, now);
+                    self.on_sibling_late_on_link(gateway, now);
                 }
             }
         }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, num::NonZeroU32};
 
 use super::{
     Siblings,
-    connections::{ConnectionReview, SiblingStatus},
+    connections::{ConnectionReviewResult, SiblingLinkAndAdvert},
 };
 use crate::{
     Action, AdvertDraft, BrokerTroubles, GatewayId, Incarnation, NodeLoss, RegionId,
@@ -24,11 +24,11 @@ impl Siblings {
             troubles.merge(&self.troubles);
         }
         let database = view.adverts.database();
-        let table = view.fabric.routes.peek(view.region());
+        let table = view.fabric.routes.cached_table(view.region());
         for gateway in database.gateways_of(region).filter(|name| **name != view.me.gateway) {
             // The last advert of a gateway that is not reached may be out of date.
             if let Some((_, topology)) = database.topology(gateway)
-                && let Some(route) = table.and_then(|table| table.gateway(gateway))
+                && let Some(route) = table.and_then(|table| table.route_to_gateway(gateway))
                 && !route.is_suspect()
             {
                 troubles.merge(&topology.troubles);
@@ -53,22 +53,25 @@ impl Siblings {
             return None;
         }
         let database = view.adverts.database();
-        let signs_of = |gateway: &GatewayId| {
-            let signs = signs(gateway, database, view.peers);
+        let status_of = |gateway: &GatewayId| {
+            let status = sibling_status(gateway, database, view.peers);
             // Our own advert is about the current connection, and the watch about earlier ones.
-            SiblingStatus { has_broker: signs.has_broker && *gateway != view.me.gateway, ..signs }
+            SiblingLinkAndAdvert {
+                has_broker: status.has_broker && *gateway != view.me.gateway,
+                ..status
+            }
         };
-        let ConnectionReview { pings, mut troubles, has_broken, may_be_split, members } =
+        let ConnectionReviewResult { pings, mut troubles, has_broken, may_be_split, members } =
             if broker.is_up() {
                 for sibling in database.gateways_of(&view.me.region) {
-                    if signs_of(sibling).has_broker {
-                        self.watch(sibling, view.config, now);
+                    if status_of(sibling).has_broker {
+                        self.start_watching_connection(sibling, view.config, now);
                     }
                 }
-                self.review_watches(signs_of, view.config, now)
+                self.review_watches(status_of, view.config, now)
             } else {
                 self.pings.task.due = None;
-                ConnectionReview::default()
+                ConnectionReviewResult::default()
             };
         actions.extend(pings.into_iter().map(|gateway| Action::PingOnBroker { gateway }));
         troubles.split_servers.clone_from(&self.troubles.split_servers);
@@ -115,13 +118,13 @@ pub(crate) fn reports_broken_connection(draft: &AdvertDraft, database: &Database
     count.is_some() && known().is_some_and(|(_, known)| known.broken_connections != count)
 }
 
-fn signs(gateway: &GatewayId, database: &Database, peers: &Peers) -> SiblingStatus {
+fn sibling_status(gateway: &GatewayId, database: &Database, peers: &Peers) -> SiblingLinkAndAdvert {
     let link = peers.get(gateway).filter(|peer| peer.works()).and_then(|peer| peer.link());
     let link_heard = link.map(|link| link.health.last_heard());
     let Some((_, topology)) = database.topology(gateway) else {
-        return SiblingStatus { link_heard, ..SiblingStatus::default() };
+        return SiblingLinkAndAdvert { link_heard, ..SiblingLinkAndAdvert::default() };
     };
-    SiblingStatus {
+    SiblingLinkAndAdvert {
         link_heard,
         has_broker: topology.broker && topology.state.takes_frames(),
         observes: database.observes(gateway),

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::{
-    connections::{ANSWER_TIMEOUT, SiblingStatus},
+    connections::{ANSWER_TIMEOUT, SiblingLinkAndAdvert},
     discoveries::UnprovenDiscoveries,
 };
 use crate::{BrokerTroubles, Config, GatewayId, Incarnation};
@@ -89,11 +89,11 @@ impl WatchedConnection {
         }
     }
 
-    pub(super) fn beacon_deadline(&self, config: &Config) -> Duration {
+    pub(super) fn time_when_beacon_is_overdue(&self, config: &Config) -> Duration {
         self.heard + config.periods.beacon + ANSWER_TIMEOUT
     }
 
-    pub(super) fn needs_pings(&self, signs: SiblingStatus, now: Duration) -> bool {
+    pub(super) fn needs_pings(&self, status: SiblingLinkAndAdvert, now: Duration) -> bool {
         match self.state {
             ConnectionState::Pinged { .. }
             | ConnectionState::Lost { .. }
@@ -103,7 +103,7 @@ impl WatchedConnection {
             // that. A closed link does not rule this out, because the fault that split the cluster
             // may have reset the link too.
             ConnectionState::Absent { since: None } => {
-                (signs.has_broker && self.takes_messages(signs))
+                (status.has_broker && self.may_take_queue_group_messages(status))
                     || self.silent_since.is_some_and(|since| now < since + HELD_MAX)
             }
             ConnectionState::Alive | ConnectionState::Dropped { .. } | ConnectionState::Gone => {
@@ -117,7 +117,7 @@ impl WatchedConnection {
     /// A ping finds no subscriber whether the broker has dropped that connection or its server is
     /// split off. The sibling's link and advert do not settle this, because they may belong to a
     /// later process that has shut down cleanly.
-    pub(super) fn may_be_hidden(&self, now: Duration) -> bool {
+    pub(super) fn may_be_hidden_by_split(&self, now: Duration) -> bool {
         matches!(self.state, ConnectionState::Absent { .. })
             && self.may_return_until.is_some_and(|until| now < until)
     }
@@ -129,7 +129,7 @@ impl WatchedConnection {
         )
     }
 
-    pub(super) fn is_member(&self) -> bool {
+    pub(super) fn is_queue_group_member(&self) -> bool {
         self.joined == Some(true) && self.may_be_connected()
     }
 
@@ -138,14 +138,14 @@ impl WatchedConnection {
         self.joined != Some(false) && self.may_be_connected()
     }
 
-    pub(super) fn takes_messages(&self, signs: SiblingStatus) -> bool {
-        self.joined != Some(false) && !signs.observes
+    pub(super) fn may_take_queue_group_messages(&self, status: SiblingLinkAndAdvert) -> bool {
+        self.joined != Some(false) && !status.observes
     }
 
     pub(super) fn on_beacon(&mut self, beacon: &crate::Beacon, now: Duration) {
         let may_be_another_connection = self.incarnation != Some(beacon.incarnation)
             || matches!(self.state, ConnectionState::Lost { .. });
-        if beacon.joined || !self.is_member() {
+        if beacon.joined || !self.is_queue_group_member() {
             self.earlier_held_until = None;
         } else if may_be_another_connection {
             // The beacon shows nothing about the earlier connection. The sibling looks for that itself,
@@ -164,8 +164,8 @@ impl WatchedConnection {
         self.discoveries.on_heard(now);
     }
 
-    pub(super) fn on_answer(&mut self, now: Duration) {
-        self.discoveries.on_answer();
+    pub(super) fn on_ping_answered(&mut self, now: Duration) {
+        self.discoveries.on_ping_answered();
         self.on_heard(now);
     }
 
@@ -177,7 +177,7 @@ impl WatchedConnection {
 
     pub(super) fn on_no_subscriber(&mut self) {
         self.is_ping_refused = true;
-        if self.discoveries.since().is_some() {
+        if self.discoveries.time_of_first_unproven().is_some() {
             self.begin_pings();
         }
         self.discoveries.on_no_subscriber();
@@ -199,7 +199,7 @@ impl WatchedConnection {
     ///
     /// The timeout is measured between two such confirmations. A timer would also expire while the
     /// answer waits behind other messages, or while this process is paused.
-    pub(super) fn on_handled(&mut self, now: Duration) {
+    pub(super) fn on_ping_processed_by_broker(&mut self, now: Duration) {
         let is_refused = std::mem::take(&mut self.is_ping_refused);
         match self.state {
             // The ping has found a subscriber, so the connection is back.
@@ -222,13 +222,20 @@ impl WatchedConnection {
 
     /// Applies timeouts, and changes of the link or adverts. Returns true if the connection has
     /// just ended uncleanly.
-    pub(super) fn advance(&mut self, signs: SiblingStatus, config: &Config, now: Duration) -> bool {
-        let is_linked = signs.link_heard.is_some();
-        let claims_broker = is_linked && signs.has_broker;
+    pub(super) fn apply_timeouts_and_status(
+        &mut self,
+        status: SiblingLinkAndAdvert,
+        config: &Config,
+        now: Duration,
+    ) -> bool {
+        let is_linked = status.link_heard.is_some();
+        let claims_broker = is_linked && status.has_broker;
         self.silent_since = self.silent_since.filter(|_| !is_linked);
         self.is_closed_by_host &= !is_linked;
         match self.state {
-            ConnectionState::Alive if self.beacon_deadline(config) <= now => self.begin_pings(),
+            ConnectionState::Alive if self.time_when_beacon_is_overdue(config) <= now => {
+                self.begin_pings()
+            }
             // Pings have no result here, so only the link shows what has happened.
             ConnectionState::Pinged { handled: None }
                 if self.heard + config.periods.beacon_expiry <= now =>
@@ -243,7 +250,7 @@ impl WatchedConnection {
             }
             ConnectionState::Lost { until } if until <= now => {
                 self.state = ConnectionState::Gone;
-                return self.takes_messages(signs);
+                return self.may_take_queue_group_messages(status);
             }
             ConnectionState::Dropped { was_lost } => {
                 self.state = ConnectionState::Absent { since: claims_broker.then_some(now) };
@@ -252,8 +259,8 @@ impl WatchedConnection {
                     self.may_return_until = Some(now + HELD_MAX);
                 }
                 // A sibling that still runs reports the end of its connection itself.
-                let has_died = self.joined.is_some() && !is_linked && !signs.leaves;
-                return (was_lost || has_died) && self.takes_messages(signs);
+                let has_died = self.joined.is_some() && !is_linked && !status.leaves;
+                return (was_lost || has_died) && self.may_take_queue_group_messages(status);
             }
             ConnectionState::Absent { since } => {
                 self.state =
@@ -275,7 +282,7 @@ impl WatchedConnection {
 
     /// Returns true if the cluster may be split, or may have been until now: the sibling advertises
     /// a broker although ours lacks its connection, or that connection has just reappeared.
-    pub(super) fn review_absence(&mut self) -> bool {
+    pub(super) fn note_absence_and_suspect_split(&mut self) -> bool {
         let has_returned = self.was_absent && self.may_be_connected();
         self.was_absent = matches!(self.state, ConnectionState::Absent { .. });
         has_returned || matches!(self.state, ConnectionState::Absent { since: Some(_) })
@@ -283,36 +290,38 @@ impl WatchedConnection {
 
     /// Returns the time until which to wait for the node list, if the broker has just dropped a
     /// lost sibling whose whole machine may be down.
-    pub(super) fn end_of_wait_for_list(
+    pub(super) fn end_of_wait_for_node_list(
         &self,
-        signs: SiblingStatus,
+        status: SiblingLinkAndAdvert,
         now: Duration,
     ) -> Option<Duration> {
         let end = self.dropped_at? + LIST_LAG_MAX;
         let may_be_down = matches!(self.state, ConnectionState::Absent { .. })
-            && signs.link_heard.is_none()
+            && status.link_heard.is_none()
             && !self.is_closed_by_host;
         (may_be_down && now < end).then_some(end)
     }
 
-    pub(super) fn report(
+    pub(super) fn add_to_troubles_if_faulty(
         &self,
         gateway: &GatewayId,
-        signs: SiblingStatus,
+        status: SiblingLinkAndAdvert,
         awaits_list: bool,
         troubles: &mut BrokerTroubles,
     ) {
         let names = match self.state {
-            ConnectionState::Lost { .. } if self.takes_messages(signs) => {
+            ConnectionState::Lost { .. } if self.may_take_queue_group_messages(status) => {
                 &mut troubles.lost_gateways
             }
-            ConnectionState::Absent { .. } if awaits_list && self.takes_messages(signs) => {
+            ConnectionState::Absent { .. }
+                if awaits_list && self.may_take_queue_group_messages(status) =>
+            {
                 &mut troubles.lost_gateways
             }
             // Only a sibling that is still heard on its link shows a split. The link of a frozen
             // process also counts as working until it times out, but nothing arrives on it.
             ConnectionState::Absent { since: Some(since) }
-                if signs.link_heard > Some(since + SPLIT_AFTER) =>
+                if status.link_heard > Some(since + SPLIT_AFTER) =>
             {
                 &mut troubles.split_gateways
             }

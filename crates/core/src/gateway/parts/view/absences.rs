@@ -52,7 +52,7 @@ impl<'a> FabricView<'a> {
 
     /// Returns the absent spokes of this hub.
     pub(crate) fn absent_spokes(self) -> BTreeMap<RegionId, Absence> {
-        let absent = self.adverts.roster().absent().map(|(region, _)| region);
+        let absent = self.adverts.roster().absent_regions().map(|(region, _)| region);
         let spokes = absent.filter(|region| self.config.spokes.contains(region));
         spokes.filter_map(|region| Some((region.clone(), self.absence(region)?))).collect()
     }

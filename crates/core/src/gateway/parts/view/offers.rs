@@ -82,13 +82,14 @@ impl<'a> FabricView<'a> {
             send: std::collections::BTreeSet::new(),
             receive: std::collections::BTreeMap::new(),
         };
-        let (database, table) = (self.adverts.database(), self.fabric.routes.peek(self.region()));
+        let (database, table) =
+            (self.adverts.database(), self.fabric.routes.cached_table(self.region()));
         let able = database.topologies().filter(move |(_, of, topology)| {
             *of == region && topology.broker && topology.state == GatewayState::Active
         });
         able.filter_map(move |(gateway, ..)| {
             let buckets = database.offer(gateway)?.buckets.as_ref().unwrap_or(&NONE);
-            Some((gateway, buckets, table?.gateway(gateway)?.is_suspect()))
+            Some((gateway, buckets, table?.route_to_gateway(gateway)?.is_suspect()))
         })
     }
 }

@@ -14,7 +14,7 @@ const SUPPRESSED_COST: u32 = 1_000_000;
 
 impl<'a> FabricView<'a> {
     pub(crate) fn answering_regions(self) -> Option<impl Iterator<Item = &'a RegionId>> {
-        let routes = self.fabric.routes.peek(&self.me.region)?.routes_by_region().iter();
+        let routes = self.fabric.routes.cached_table(&self.me.region)?.routes_by_region().iter();
         let regions = routes.filter(|(_, route)| !route.is_suspect()).map(|(region, _)| region);
         Some(regions.filter(move |region| **region != self.me.region))
     }
@@ -37,15 +37,15 @@ impl<'a> FabricView<'a> {
             || self
                 .fabric
                 .routes
-                .peek(self.region())
-                .is_some_and(|table| table.gateway(gateway).is_some())
+                .cached_table(self.region())
+                .is_some_and(|table| table.route_to_gateway(gateway).is_some())
     }
 
     /// Estimates the round trip to the farthest gateway of a region.
     pub(crate) fn round_trip_to(self, region: &RegionId) -> Duration {
-        let table = self.fabric.routes.peek(self.region());
+        let table = self.fabric.routes.cached_table(self.region());
         let trips = self.adverts.database().gateways_of(region).filter_map(|gateway| {
-            let route = table?.gateway(gateway).filter(|route| !route.is_suspect())?;
+            let route = table?.route_to_gateway(gateway).filter(|route| !route.is_suspect())?;
             let direct = self.peers.get(gateway).filter(|peer| peer.works());
             let by_cost = Duration::from_millis(route.cost.into());
             Some(direct.map_or(by_cost, |peer| peer.window().unloaded_round_trip()))

@@ -86,6 +86,6 @@ impl<'a> FabricView<'a> {
     }
 
     pub(crate) fn next_hops(self, region: &RegionId) -> Option<&'a BTreeSet<GatewayId>> {
-        Some(&self.fabric.routes.peek(self.region())?.region(region)?.next_hops)
+        Some(&self.fabric.routes.cached_table(self.region())?.route_to_region(region)?.next_hops)
     }
 }
