@@ -354,15 +354,12 @@ impl Job {
     }
 
     /// Returns true if the command has not asked all of its nodes.
-    pub(crate) fn has_nodes_not_yet_sent_to(&self) -> bool {
+    pub(crate) fn has_pending_nodes(&self) -> bool {
         self.current.iter().any(|node| !self.must_skip_node(node))
     }
 
     /// Returns the nodes in a state, except for those that this command has chosen.
-    pub(crate) fn nodes_outside_this_run_in(
-        &self,
-        state: State,
-    ) -> impl Iterator<Item = &Identity> {
+    pub(crate) fn other_nodes_in_state(&self, state: State) -> impl Iterator<Item = &Identity> {
         self.progress.in_state(state).filter(|node| !self.current.contains(*node))
     }
 

@@ -103,7 +103,7 @@ pub(crate) fn decide(ending: &Ending<'_>) -> Outcome {
 /// Returns the exit code for the whole job. It has the results of this run's nodes too.
 fn exit_with_named_job(job_run: &JobRun<'_>, ending: &Ending<'_>) -> Exit {
     // Nodes are not asked if their region is lost between batches, or their download fails.
-    let is_complete = !job_run.job.has_nodes_not_yet_sent_to()
+    let is_complete = !job_run.job.has_pending_nodes()
         && !ending.options.is_interrupted
         && !ending.lacks_region_or_source();
     match job_run.job.progress().standing() {
@@ -144,7 +144,7 @@ impl Ending<'_> {
         let progress = job.progress();
         // A command that was stopped from its start has chosen no nodes.
         let has_more =
-            job.has_nodes_not_yet_sent_to() || (job.has_earlier_runs() && progress.needs_search());
+            job.has_pending_nodes() || (job.has_earlier_runs() && progress.needs_search());
         (job.excess_failures().is_some() && has_more)
             || (progress.hold.is_some() && !progress.is_finished())
     }
@@ -163,7 +163,7 @@ impl Ending<'_> {
     /// Returns true if the file of `--except` shows nodes that keep the command from succeeding.
     fn inherits_trouble(&self) -> bool {
         let Some(job) = self.job() else { return false };
-        let has = |state| job.nodes_outside_this_run_in(state).next().is_some();
+        let has = |state| job.other_nodes_in_state(state).next().is_some();
         // A playbook may tolerate failures in its own run, but a later run must not hide them.
         let is_playbook = matches!(&self.job, JobUse::Run(job_run) if job_run.run.is_playbook);
         has(State::Silent)
@@ -186,6 +186,6 @@ impl Ending<'_> {
         job.is_rerun_with_same_selection()
             && [State::Missed, State::Absent]
                 .iter()
-                .any(|state| job.nodes_outside_this_run_in(*state).next().is_some())
+                .any(|state| job.other_nodes_in_state(*state).next().is_some())
     }
 }

@@ -313,7 +313,7 @@ impl Gateway {
             Event::Distrusted { gateways } => self.on_distrusted(&gateways),
             Event::AboutBucket { to, message } => self.send_about_bucket(to, message),
             Event::CredentialsChanged { is_renewed } => {
-                self.adverts.give_refused_adverts_another_chance();
+                self.adverts.clear_advert_doubts();
                 self.rules.compare_orders_again(view!(self), &mut self.actions);
                 if is_renewed {
                     self.advertise_again();

@@ -141,7 +141,7 @@ impl NodeList {
 
     /// Handles the shutdown event of a node. The node counts as stopped until that is disproved.
     pub fn on_node_shutdown(&mut self, name: &str, now: Now) {
-        let now = self.time_corrected_for_clock_jumps(now);
+        let now = self.correct_for_clock_jump(now);
         self.schedule.on_event(now.mono);
         // Accept the event even if the node is no longer connected. A node may end its
         // subscriptions first, and send the event only once its running actions have finished.
@@ -159,7 +159,7 @@ impl NodeList {
 
     /// Handles the startup event of a node, which disproves an earlier shutdown event.
     pub fn on_node_startup(&mut self, name: &str, now: Now) {
-        let now = self.time_corrected_for_clock_jumps(now);
+        let now = self.correct_for_clock_jump(now);
         self.schedule.on_event(now.mono);
         if let Some(node) = self.nodes.get_mut(name)
             && node.notice.kind == NoticeKind::Stopped
@@ -201,7 +201,7 @@ impl NodeList {
     ///
     /// Once the calendar accepts a jump, the dates that this gateway has noted move by the same
     /// amount. Otherwise, a jump ahead would make offline nodes look as if they had left long ago.
-    fn time_corrected_for_clock_jumps(&mut self, now: Now) -> Now {
+    fn correct_for_clock_jump(&mut self, now: Now) -> Now {
         let before = self.calendar.left_at(now);
         let now = self.calendar.steady(now);
         let Some(before) = before.filter(|before| *before != now) else { return now };

@@ -116,7 +116,7 @@ fn advice_on_regions(ending: &Ending<'_>) -> Option<String> {
 
 /// Names the nodes that stayed silent in earlier commands.
 fn silent_nodes(job: &Job) -> Option<String> {
-    let nodes = names(job.nodes_outside_this_run_in(State::Silent))?;
+    let nodes = names(job.other_nodes_in_state(State::Silent))?;
     Some(format!(
         "warning: check these nodes, which never replied and will not get the request again, because they may have run it: {nodes}"
     ))
@@ -130,11 +130,11 @@ fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
         (State::Passed, "completed only part of the playbook and will not run it again"),
         (State::Running, "started the task but have not reported a result"),
     ] {
-        let Some(nodes) = names(job.nodes_outside_this_run_in(state)) else { continue };
+        let Some(nodes) = names(job.other_nodes_in_state(state)) else { continue };
         lines.push(format!("warning: check these nodes, which {text}: {nodes}"));
         lines.extend(messages(job, state));
     }
-    lines.extend(names(job.nodes_outside_this_run_in(State::Undone)).map(|nodes| {
+    lines.extend(names(job.other_nodes_in_state(State::Undone)).map(|nodes| {
         format!("These nodes have not failed, but the playbook ended early and undid some of their steps: {nodes}")
     }));
     lines.extend(messages(job, State::Undone));
@@ -159,7 +159,7 @@ fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
 
 /// Returns a line for each message of the nodes in a state.
 fn messages(job: &Job, state: State) -> impl Iterator<Item = String> {
-    let groups = job.progress().messages.group(job.nodes_outside_this_run_in(state)).into_iter();
+    let groups = job.progress().messages.group(job.other_nodes_in_state(state)).into_iter();
     let lines = groups.filter_map(|(message, nodes)| {
         let nodes = some_nodes(nodes.into_iter().map(Identity::as_str), NAMED_WITH_MESSAGE);
         Some(format!("  {nodes}: {}", message?))

@@ -198,7 +198,7 @@ pub(crate) enum IncomingFrameCheck {
     /// The frame belongs to an earlier epoch or was received before. It is ignored.
     Stale,
     /// A frame is missing, or the peer has exceeded its credit.
-    Breach(ProtocolViolation),
+    Violation(ProtocolViolation),
 }
 
 impl SessionReceiver {
@@ -235,10 +235,10 @@ impl SessionReceiver {
             return IncomingFrameCheck::Stale;
         }
         if number > self.next {
-            return IncomingFrameCheck::Breach(ProtocolViolation("a frame is missing"));
+            return IncomingFrameCheck::Violation(ProtocolViolation("a frame is missing"));
         }
         if self.received.saturating_add(weight) > self.last_ack.granted {
-            return IncomingFrameCheck::Breach(ProtocolViolation(
+            return IncomingFrameCheck::Violation(ProtocolViolation(
                 "sent more than its credit allows",
             ));
         }

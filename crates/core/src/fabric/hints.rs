@@ -36,5 +36,5 @@ pub(crate) use self::{
     layout::{Advertised, Layout},
     local::LocalHints,
     settling::{IdentityCountsAroundPoll, SettlingPollSchedule},
-    store::{CollectiveHintIndex, GatewayHints, HintStore},
+    store::{AssembledCollectiveHints, GatewayHints, HintStore},
 };

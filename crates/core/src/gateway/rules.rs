@@ -88,7 +88,7 @@ impl Gateway {
 
     /// Holds a message until its signature is verified, or drops it if there is no room.
     pub(crate) fn verify_caller(&mut self, flow: FlowKey, held: HeldMessage) {
-        match self.rules.await_ping_as_proof_of_membership(flow, held, view!(self)) {
+        match self.rules.await_proof(flow, held, view!(self)) {
             Ok(verify) => self.actions.extend(verify),
             Err(held) => self.ledger.drop_unverified(held, view!(self), &mut self.actions),
         }

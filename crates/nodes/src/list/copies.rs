@@ -112,7 +112,7 @@ impl NodeList {
     /// Takes the entries that are better than ours. Returns true if there were any.
     fn take_page(&mut self, page: NodesView, details: &ListDetails, now: Now) -> bool {
         let before = self.version;
-        let date = self.time_corrected_for_clock_jumps(now);
+        let date = self.correct_for_clock_jump(now);
         if !page.nodes.is_empty() {
             self.clamp_future_dates(date.unix);
         }

@@ -57,7 +57,7 @@ impl NodeList {
     }
 
     fn dismiss_where(&mut self, now: Now, is_chosen: impl Fn(&str, &Node) -> bool) -> Vec<String> {
-        let date = self.time_corrected_for_clock_jumps(now);
+        let date = self.correct_for_clock_jump(now);
         let mut dismissed = Vec::new();
         for (name, node) in &mut self.nodes {
             if is_chosen(name, node) {

@@ -56,7 +56,7 @@ impl NodeList {
     /// Begins a reading.
     pub fn begin(&mut self, now: Now) {
         self.reading += 1;
-        self.begun = self.time_corrected_for_clock_jumps(now);
+        self.begun = self.correct_for_clock_jump(now);
         self.omitted = 0;
         self.schedule.on_begun(now.mono);
     }
@@ -106,7 +106,7 @@ impl NodeList {
 
     /// Ends a reading. The nodes that it has not shown on their servers are no longer connected.
     pub fn end(&mut self, reading: Reading, now: Now) {
-        let date = self.time_corrected_for_clock_jumps(now);
+        let date = self.correct_for_clock_jump(now);
         self.schedule.on_read(&reading, now.mono);
         let Reading { servers, collectives, has_bridges, failure, cost: _ } = reading;
         let read: BTreeSet<String> = servers.iter().map(|server| server.id.clone()).collect();

@@ -35,7 +35,7 @@ impl NodeList {
     }
 
     pub(super) fn review(&mut self, now: Now) {
-        let now = self.time_corrected_for_clock_jumps(now);
+        let now = self.correct_for_clock_jump(now);
         self.revision += 1;
         self.follow_servers(now);
         let start_ends = self.is_starting(now.mono).then_some(self.started.mono + START_TIME);

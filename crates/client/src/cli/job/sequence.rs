@@ -154,7 +154,7 @@ impl JobRunPlan<'_> {
         let offer = if is_harmless {
             Offer::Never
         } else {
-            when_to_offer_resume_option(limit, has_gap || job.has_nodes_not_yet_sent_to())
+            when_to_offer_resume_option(limit, has_gap || job.has_pending_nodes())
         };
         let run = Run { offer, is_playbook: false };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)

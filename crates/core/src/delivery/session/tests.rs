@@ -74,12 +74,12 @@ fn a_receiver_accepts_only_the_next_number() {
     let (_, mut inbox) = opened();
     assert!(matches!(
         inbox.check_incoming_frame(Epoch(1), 1, 10, soon()),
-        IncomingFrameCheck::Breach(_)
+        IncomingFrameCheck::Violation(_)
     ));
     assert_eq!(inbox.check_incoming_frame(Epoch(2), 0, 10, soon()), IncomingFrameCheck::Stale);
     assert!(matches!(
         inbox.check_incoming_frame(Epoch(1), 0, WINDOW + 1, soon()),
-        IncomingFrameCheck::Breach(_)
+        IncomingFrameCheck::Violation(_)
     ));
     assert_eq!(
         inbox.check_incoming_frame(Epoch(1), 0, WINDOW, soon()),

@@ -17,19 +17,19 @@ use crate::model::hints::{
 };
 
 /// Limit on the identities seen between two readings, over all collectives.
-const FRESH_MAX: usize = 65_536;
+const RECENT_MAX: usize = 65_536;
 /// Limit on the identities of one reading, over all collectives: 32 MB.
 const READ_MAX: usize = 4_000_000;
 
 /// The hints about our own region.
 ///
-/// Limits: [`READ_MAX`] identities from a reading, of eight bytes each, and [`FRESH_MAX`]
+/// Limits: [`READ_MAX`] identities from a reading, of eight bytes each, and [`RECENT_MAX`]
 /// identities seen since, which are forgotten after two polls. If a limit is exceeded, the hints
 /// are not complete.
 #[derive(Debug)]
 pub(crate) struct LocalHints {
     collectives: BTreeMap<Collective, LocalCollectiveHints>,
-    fresh_len: usize,
+    recent_len: usize,
     /// The start of the last reading that reached a server.
     read: Option<Now>,
     /// True if that reading covered all servers, and [`Self::mark_incomplete`] has not been called
@@ -50,7 +50,7 @@ pub(crate) struct LocalCollectiveHints {
     read: Vec<IdentityHash>,
     /// The identities that were seen since the last reading, each with the time when it was seen,
     /// and the configured ones. Only configured identities can also be in `read`.
-    fresh: IdentityMap<Duration>,
+    recent: IdentityMap<Duration>,
     pub(crate) agents: NameList,
     pub(crate) services: NameList,
     /// The services that were found since the last reading began, with their times. Limit:
@@ -58,7 +58,7 @@ pub(crate) struct LocalCollectiveHints {
     started: BTreeMap<Agent, Duration>,
 }
 
-/// The time that marks a configured identity in `fresh`, so that it never expires.
+/// The time that marks a configured identity in `recent`, so that it never expires.
 const CONFIGURED: Duration = Duration::MAX;
 
 impl LocalHints {
@@ -67,18 +67,18 @@ impl LocalHints {
         configured: &BTreeSet<Identity>,
         poll: Duration,
     ) -> Self {
-        let mut fresh = IdentityMap::default();
+        let mut recent = IdentityMap::default();
         for identity in configured {
-            fresh.insert(IdentityHash::of(identity.as_str()), CONFIGURED);
+            recent.insert(IdentityHash::of(identity.as_str()), CONFIGURED);
         }
         let known =
-            || LocalCollectiveHints { fresh: fresh.clone(), ..LocalCollectiveHints::default() };
+            || LocalCollectiveHints { recent: recent.clone(), ..LocalCollectiveHints::default() };
         Self {
             collectives: collectives
                 .iter()
                 .map(|collective| (collective.clone(), known()))
                 .collect(),
-            fresh_len: 0,
+            recent_len: 0,
             read: None,
             complete: false,
             servers: 0,
@@ -99,8 +99,8 @@ impl LocalHints {
         let mut next = Self::new(collectives, configured, poll).collectives;
         for (collective, new) in &mut next {
             let Some(mut known) = self.collectives.remove(collective) else { continue };
-            known.fresh.retain(|_, seen| *seen != CONFIGURED);
-            new.recent_identities().for_each(|identity| known.fresh.insert(identity, CONFIGURED));
+            known.recent.retain(|_, seen| *seen != CONFIGURED);
+            new.recent_identities().for_each(|identity| known.recent.insert(identity, CONFIGURED));
             *new = known;
         }
         (self.collectives, self.poll) = (next, poll);
@@ -120,7 +120,7 @@ impl LocalHints {
     /// in the region. They stop being complete after two poll intervals without a reading.
     pub(crate) fn is_complete(&self, now: Duration) -> bool {
         self.complete
-            && self.fresh_len < FRESH_MAX
+            && self.recent_len < RECENT_MAX
             && self.complete_until().is_some_and(|until| now < until)
     }
 
@@ -150,7 +150,7 @@ impl LocalHints {
     /// collectives. Returns `None` without a reading.
     pub(crate) fn polled_and_recent_counts(&self) -> Option<(usize, usize)> {
         let read = self.collectives.values().map(|known| known.read.len()).sum();
-        self.read.map(|_| (read, self.fresh_len))
+        self.read.map(|_| (read, self.recent_len))
     }
 
     pub(crate) fn polled_server_count(&self) -> u64 {
@@ -226,8 +226,8 @@ impl LocalHints {
         let mut new = false;
         for (name, known) in &mut self.collectives {
             let meant = collective.is_none_or(|wanted| wanted == name);
-            if meant && self.fresh_len < FRESH_MAX && known.on_node_seen(identity, now) {
-                self.fresh_len += 1;
+            if meant && self.recent_len < RECENT_MAX && known.on_node_seen(identity, now) {
+                self.recent_len += 1;
                 new = true;
                 self.wake = self.wake.or(Some(now + self.poll * 2));
             }
@@ -260,37 +260,37 @@ impl LocalHints {
             return false;
         }
         let ends = self.complete_until().is_some_and(|until| until <= now);
-        let before = (self.complete, self.fresh_len, self.read.is_some());
+        let before = (self.complete, self.recent_len, self.read.is_some());
         self.complete &= !ends;
         if ends && siblings_read {
             self.read = None;
         }
         let horizon = now.saturating_sub(self.poll * 2);
         for known in self.collectives.values_mut() {
-            known.fresh.retain(|_, seen| *seen > horizon);
+            known.recent.retain(|_, seen| *seen > horizon);
             if self.read.is_none() {
                 known.read = Vec::new();
             }
         }
         self.recount_recent_identities();
-        let busy = self.fresh_len > 0 || (self.read.is_some() && siblings_read);
+        let busy = self.recent_len > 0 || (self.read.is_some() && siblings_read);
         self.wake =
             if self.complete { self.complete_until() } else { busy.then(|| now + self.poll) };
-        before != (self.complete, self.fresh_len, self.read.is_some())
+        before != (self.complete, self.recent_len, self.read.is_some())
     }
 
     fn recount_recent_identities(&mut self) {
         let ages = |known: &LocalCollectiveHints| {
-            known.fresh.values().filter(|seen| **seen != CONFIGURED).count()
+            known.recent.values().filter(|seen| **seen != CONFIGURED).count()
         };
-        self.fresh_len = self.collectives.values().map(ages).sum();
+        self.recent_len = self.collectives.values().map(ages).sum();
     }
 }
 
 impl LocalCollectiveHints {
     /// Returns true if the identity is known. Unlike a filter, this has no false positives.
     pub(crate) fn knows_identity(&self, identity: IdentityHash) -> bool {
-        identity.is_in(&self.read) || self.fresh.contains(identity)
+        identity.is_in(&self.read) || self.recent.contains(identity)
     }
 
     /// Returns up to `count` identities from `from` onwards, sorted, and the value of `from` for
@@ -303,7 +303,7 @@ impl LocalCollectiveHints {
         let begin = self.read.partition_point(|identity| *identity < from);
         let read = self.read.iter().skip(begin).take(count).copied();
         let mut some: Vec<IdentityHash> =
-            read.chain(self.fresh.keys_from(from).take(count)).collect();
+            read.chain(self.recent.keys_from(from).take(count)).collect();
         some.sort_unstable();
         some.truncate(count);
         let whole = some.len() < count;
@@ -316,11 +316,11 @@ impl LocalCollectiveHints {
     }
 
     pub(crate) fn recent_identities(&self) -> impl Iterator<Item = IdentityHash> {
-        self.fresh.keys_from(IdentityHash(0))
+        self.recent.keys_from(IdentityHash(0))
     }
 
     pub(crate) fn recent_identity_count(&self) -> usize {
-        self.fresh.len()
+        self.recent.len()
     }
 
     /// Returns those of [`Self::recent_identities`] that are in one of `shards` shards.
@@ -329,7 +329,7 @@ impl LocalCollectiveHints {
         shard: u16,
         shards: u16,
     ) -> impl Iterator<Item = IdentityHash> {
-        let later = self.fresh.keys_from(IdentityHash::first_of_shard(shard, shards));
+        let later = self.recent.keys_from(IdentityHash::first_of_shard(shard, shards));
         later.take_while(move |identity| identity.shard(shards) == shard)
     }
 
@@ -337,11 +337,11 @@ impl LocalCollectiveHints {
         if identity.is_in(&self.read) {
             return false;
         }
-        if let Some(seen) = self.fresh.get_mut(identity) {
+        if let Some(seen) = self.recent.get_mut(identity) {
             *seen = now.max(*seen);
             return false;
         }
-        self.fresh.insert(identity, now);
+        self.recent.insert(identity, now);
         true
     }
 
@@ -357,7 +357,7 @@ impl LocalCollectiveHints {
             None => (Vec::new(), Vec::new(), Vec::new()),
         };
         if complete {
-            self.fresh.retain(|_, seen| *seen >= began);
+            self.recent.retain(|_, seen| *seen >= began);
         } else {
             read.append(&mut self.read);
             agents.extend(self.agents.iter().filter_map(|agent| Agent::try_from(agent).ok()));
@@ -371,7 +371,7 @@ impl LocalCollectiveHints {
         read.shrink_to_fit();
         self.read = read;
         let read = &self.read;
-        self.fresh.retain(|identity, seen| *seen == CONFIGURED || !identity.is_in(read));
+        self.recent.retain(|identity, seen| *seen == CONFIGURED || !identity.is_in(read));
         self.agents = NameList::new(&agents);
         // Keep the services that were found during the reading. It may have read their server
         // before they started.

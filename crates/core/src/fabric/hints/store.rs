@@ -36,7 +36,7 @@ pub(crate) struct HintStore {
     by_region: BTreeMap<RegionId, BTreeMap<GatewayId, GatewayHints>>,
     /// The last expired hints of each region, with their size in bytes. They show which nodes an
     /// absent region did not have. Limits: `gateways_max` regions, and another `bytes_max` bytes.
-    former: ExpiringMap<RegionId, (GatewayHints, u64)>,
+    last_expired: ExpiringMap<RegionId, (GatewayHints, u64)>,
     /// The total weight of all summaries and filters, in bytes.
     bytes: u64,
     bytes_max: u64,
@@ -57,12 +57,12 @@ struct StoredAdvert {
 pub(crate) struct GatewayHints {
     /// True if the gateway can read the subscription lists of its brokers.
     pub(crate) monitors: bool,
-    collectives: BTreeMap<Collective, CollectiveHintIndex>,
+    collectives: BTreeMap<Collective, AssembledCollectiveHints>,
 }
 
 /// The hints of one gateway about one collective.
 #[derive(Debug)]
-pub(crate) struct CollectiveHintIndex {
+pub(crate) struct AssembledCollectiveHints {
     /// True if the gateway advertises complete hints and all its filters have arrived.
     pub(crate) complete: bool,
     pub(crate) hints: CollectiveHints,
@@ -74,7 +74,7 @@ impl HintStore {
         Self {
             entries: BTreeMap::new(),
             by_region: BTreeMap::new(),
-            former: ExpiringMap::default(),
+            last_expired: ExpiringMap::default(),
             bytes: 0,
             bytes_max,
             gateways_max,
@@ -242,7 +242,7 @@ impl HintStore {
             .min();
     }
 
-    /// Moves a gateway's expiring hints to `former`. Hints without a reading of the brokers do not
+    /// Moves a gateway's expiring hints to `last_expired`. Hints without a reading of the brokers do not
     /// replace those that are already there.
     fn keep_as_last_expired_hints(&mut self, gateway: &GatewayId, now: Duration) {
         let bytes = self.adverts_by(gateway).map(counted_bytes).sum();
@@ -251,22 +251,22 @@ impl HintStore {
         else {
             return;
         };
-        self.former.expire(now);
+        self.last_expired.expire(now);
         let has_read = hints.collectives.values().any(|index| !index.hints.read.is_zero());
-        if has_read || self.former.get(&region, now).is_none() {
-            self.former.insert(region, (hints, bytes), now + LOST_FOR);
+        if has_read || self.last_expired.get(&region, now).is_none() {
+            self.last_expired.insert(region, (hints, bytes), now + LOST_FOR);
         }
-        while self.former.len() > self.gateways_max
-            || self.former.iter().map(|(_, (_, bytes))| bytes).sum::<u64>() > self.bytes_max
+        while self.last_expired.len() > self.gateways_max
+            || self.last_expired.iter().map(|(_, (_, bytes))| bytes).sum::<u64>() > self.bytes_max
         {
-            self.former.pop_first();
+            self.last_expired.pop_first();
         }
     }
 
     /// Returns the last hints of a region, if all its hints have expired.
     pub(crate) fn last_expired_hints(&self, region: &RegionId) -> Option<&GatewayHints> {
-        let former = self.former.get(region, Duration::ZERO).map(|(hints, _)| hints);
-        former.filter(|_| !self.by_region.contains_key(region))
+        let last_expired = self.last_expired.get(region, Duration::ZERO).map(|(hints, _)| hints);
+        last_expired.filter(|_| !self.by_region.contains_key(region))
     }
 
     /// Returns the time when a summary may expire.
@@ -386,7 +386,7 @@ impl GatewayHints {
             // position.
             let shards = found.filter(|_| all).into_iter().flat_map(BTreeMap::values);
             let shards = shards.map(|filter| (*filter).clone()).collect();
-            let index = CollectiveHintIndex {
+            let index = AssembledCollectiveHints {
                 complete: hints.complete && all,
                 hints: hints.clone(),
                 shards,
@@ -399,16 +399,18 @@ impl GatewayHints {
         }
     }
 
-    pub(crate) fn get(&self, collective: &Collective) -> Option<&CollectiveHintIndex> {
+    pub(crate) fn get(&self, collective: &Collective) -> Option<&AssembledCollectiveHints> {
         self.collectives.get(collective)
     }
 
-    pub(crate) fn collectives(&self) -> impl Iterator<Item = (&Collective, &CollectiveHintIndex)> {
+    pub(crate) fn collectives(
+        &self,
+    ) -> impl Iterator<Item = (&Collective, &AssembledCollectiveHints)> {
         self.collectives.iter()
     }
 }
 
-impl CollectiveHintIndex {
+impl AssembledCollectiveHints {
     /// Returns true if the collective may contain an identity. `false` is certain only if the hints
     /// are complete.
     pub(crate) fn may_contain(&self, identity: IdentityHash) -> bool {

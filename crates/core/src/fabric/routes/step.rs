@@ -55,7 +55,7 @@ pub(crate) fn next_routing_step(
         .and_then(detour)
         .or_else(|| region.and_then(straight))
         .or_else(|| region.and_then(detour))
-        .or_else(|| region.and_then(|route| pick_last_resort_peer(route, frame, context)));
+        .or_else(|| region.and_then(|route| pick_peer_if_next_hops_visited(route, frame, context)));
     // No usable peer is left. If the routes lead back to where the frame has been, the gateways
     // there have lost their routes, and ours will change soon. So the frame waits.
     on.map_or(RoutingStep::Wait, |peer| forward_unless_hop_limit_reached(peer, frame))
@@ -89,7 +89,7 @@ fn pick_backup(
 /// That happens if costs changed while the frame was on its way, so that the best route now leads
 /// back through gateways that would drop it. This route will not change again, so waiting would
 /// lose the frame.
-fn pick_last_resort_peer(
+fn pick_peer_if_next_hops_visited(
     route: &Route,
     frame: &Frame,
     context: &RoutingContext<'_, impl Fn(&GatewayId) -> bool>,

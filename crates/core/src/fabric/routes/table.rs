@@ -14,7 +14,7 @@ use crate::model::id::{GatewayId, RegionId};
 use crate::model::route::{Backup, Route, SUSPECT_COST};
 
 /// Limit on the escapes to one region: as many as the gateways that a frame may visit by default.
-const ESCAPES_MAX: usize = 8;
+const LAST_RESORT_PEERS_MAX: usize = 8;
 
 /// The routes of one gateway for frames of one origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,7 +31,7 @@ impl Table {
         let mut table = Self::default();
         for (graph, destinations) in graph.by_carriers(origin) {
             let Some(distances) = DistancesFromPeers::new(&graph, me, origin) else { continue };
-            let Self { gateways, regions, last_resort_peers: escapes } =
+            let Self { gateways, regions, last_resort_peers } =
                 distances.build_routing_table(&graph);
             let is_there = |gateway: &GatewayId| {
                 graph.region_of(gateway).is_some_and(|region| destinations.contains(region))
@@ -40,7 +40,7 @@ impl Table {
             table.regions.extend(regions.into_iter().filter(|(to, _)| destinations.contains(to)));
             table
                 .last_resort_peers
-                .extend(escapes.into_iter().filter(|(to, _)| destinations.contains(to)));
+                .extend(last_resort_peers.into_iter().filter(|(to, _)| destinations.contains(to)));
         }
         table
     }
@@ -401,7 +401,7 @@ fn rank_last_resort_peers(graph: &Graph, paths: &[PathViaPeer<'_>]) -> Option<Ve
         paths.iter().filter(|path| path.cost() > shortest).collect();
     others.sort_by_key(|path| (path.cost() >= u64::from(SUSPECT_COST), path.rest > 0, path.cost()));
     let peers = others.iter().filter_map(|path| graph.gateway(path.peer.number));
-    (!others.is_empty()).then(|| peers.take(ESCAPES_MAX).cloned().collect())
+    (!others.is_empty()).then(|| peers.take(LAST_RESORT_PEERS_MAX).cloned().collect())
 }
 
 fn gateway_ids(graph: &Graph, numbers: impl Iterator<Item = usize>) -> BTreeSet<GatewayId> {

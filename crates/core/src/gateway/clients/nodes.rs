@@ -6,13 +6,13 @@
 use antiphon_wire::reach::{Nodes, ReachQuestion, RegionReport};
 
 use crate::{
-    RegionView, delivery::records::Records, fabric::hints::CollectiveHintIndex,
+    RegionView, delivery::records::Records, fabric::hints::AssembledCollectiveHints,
     gateway::parts::view::FabricView,
 };
 
 /// The hints of one gateway about the collective of a question.
 struct Witness<'a> {
-    index: &'a CollectiveHintIndex,
+    index: &'a AssembledCollectiveHints,
     has_monitors: bool,
     /// True if its broker is joined to that of another region, whose nodes get its requests too.
     is_joined: bool,

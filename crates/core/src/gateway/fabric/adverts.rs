@@ -184,7 +184,7 @@ impl Adverts {
         self.database.roster.schedule_recompute(now.mono);
         // While our clock was wrong, peers may have refused our adverts, and we may have refused
         // theirs.
-        self.give_refused_adverts_another_chance();
+        self.clear_advert_doubts();
     }
 
     /// Raises our stamps above that of an advert in our name, for example one from before a
@@ -236,11 +236,7 @@ impl Adverts {
     }
 
     /// Returns the time since this gateway has last advertised something of this kind.
-    pub(crate) fn time_since_advertised(
-        &self,
-        kind: AdvertKind,
-        now: Duration,
-    ) -> Option<Duration> {
+    pub(crate) fn own_advert_age(&self, kind: AdvertKind, now: Duration) -> Option<Duration> {
         self.advertised.get(&kind).map(|(_, at)| now.saturating_sub(*at))
     }
 

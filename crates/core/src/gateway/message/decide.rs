@@ -102,7 +102,7 @@ impl Decision {
     /// Returns the reason if no other region gets the request: its node is in its own region, or
     /// else the reason against the request itself, or against the region that passed the most
     /// checks.
-    pub(crate) fn reason_if_no_region_gets_it(&self) -> Option<DropReason> {
+    pub(crate) fn reason_if_not_forwarded(&self) -> Option<DropReason> {
         if self.is_for_own_node {
             return Some(DropReason::LocalNode);
         }

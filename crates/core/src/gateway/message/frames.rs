@@ -40,7 +40,7 @@ impl Gateway {
         match peer.on_frame(&arrived, due) {
             IncomingFrameCheck::Accepted => {}
             IncomingFrameCheck::Stale => return,
-            IncomingFrameCheck::Breach(breach) => return self.on_breach(link, gateway, breach),
+            IncomingFrameCheck::Violation(breach) => return self.on_breach(link, gateway, breach),
         }
         let Sequenced { epoch, weight, frame, .. } = arrived;
         let incarnation = peer.hello().incarnation;

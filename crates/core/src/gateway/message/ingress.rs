@@ -168,7 +168,7 @@ impl Gateway {
             DecidedRequest { request: &request, facts: &facts, decision: &decision, record };
         let is_forwarded = arrived.purpose != Purpose::Observe;
         let kept = is_forwarded.then(|| self.keep_copy_in_case_hints_are_wrong(decided)).flatten();
-        if let Some(reason) = decision.reason_if_no_region_gets_it() {
+        if let Some(reason) = decision.reason_if_not_forwarded() {
             return Err(MessageRejection { is_recorded: true, ..reject(reason) });
         }
         let regions: Vec<RegionId> = decision.accepted().cloned().collect();

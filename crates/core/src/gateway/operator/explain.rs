@@ -349,7 +349,7 @@ impl Explainer<'_> {
         };
         let views = decision.candidates.iter().map(|it| view(&it.region, &it.verdict));
         explanation.candidates = views.collect();
-        decision.reason_if_no_region_gets_it().map_or(Ok(()), Err)
+        decision.reason_if_not_forwarded().map_or(Ok(()), Err)
     }
 
     /// Returns what the hints report about the requested node.

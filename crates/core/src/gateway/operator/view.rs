@@ -57,7 +57,7 @@ impl Gateway {
             broker: self.broker.view(now),
             links,
             gateways,
-            advert_age: self.adverts.time_since_advertised(AdvertKind::Topology, now.mono),
+            advert_age: self.adverts.own_advert_age(AdvertKind::Topology, now.mono),
             regions,
             never_joined,
             spokes: self.adverts.sites().patterns().clone(),

@@ -37,7 +37,7 @@ use std::{collections::BTreeSet, num::NonZeroU32, time::Duration};
 
 use self::{
     beacons::{Beacons, is_about_beacons},
-    connections::BrokerPingState,
+    connections::SiblingPinging,
     joins::NewJoins,
     records::Records,
 };
@@ -55,7 +55,7 @@ pub(crate) struct Siblings {
 
     /// The task that looks for a second cluster. Depends on links, adverts, our broker and beacons.
     clusters: Task,
-    pings: BrokerPingState,
+    pings: SiblingPinging,
     /// The siblings that only this gateway's files or gossip have named, and whose ping has no result
     /// yet. Limit: [`crate::Limits::gateways_max`].
     remembered: BTreeSet<GatewayId>,
@@ -81,7 +81,7 @@ impl Siblings {
             beacons: Beacons::new(config, now),
             joins: NewJoins::default(),
             clusters: Task::default(),
-            pings: BrokerPingState::default(),
+            pings: SiblingPinging::default(),
             remembered: BTreeSet::new(),
             troubles: BrokerTroubles::default(),
             broken_connections: None,
@@ -103,7 +103,7 @@ impl Siblings {
         if self.take_beacon(beacon.clone(), view.config, view.now) {
             if is_sibling {
                 self.on_beacon_of_sibling(&beacon, view.config, view.now.mono);
-                if self.is_not_known_to_answer_pings(&beacon.gateway) {
+                if self.needs_trial_ping(&beacon.gateway) {
                     actions.push(Action::PingOnBroker { gateway: beacon.gateway });
                 }
             }

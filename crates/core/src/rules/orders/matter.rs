@@ -206,7 +206,7 @@ impl OrdersOfTarget {
         }
         let mut lifts = self
             .entries()
-            .filter(|lift| ends_where_followed(lift, halt) && rules.may_lift(lift, halt));
+            .filter(|lift| ends_where_permitted(lift, halt) && rules.may_lift(lift, halt));
         // Later orders of the lifting region also name this halt, but other operators may have
         // given them. So keep the lift that was noted first.
         if let Some(noted) = &halt.notes.lifted_by
@@ -269,7 +269,7 @@ impl OrdersOfTarget {
             && rules.follows(halt)
             && !self
                 .entries()
-                .any(|lift| ends_where_followed(lift, halt) && rules.may_lift(lift, halt))
+                .any(|lift| ends_where_permitted(lift, halt) && rules.may_lift(lift, halt))
     }
 
     /// Returns true if an order is a stop that has neither expired nor been withdrawn. It then
@@ -311,7 +311,7 @@ impl OrdersOfTarget {
         let is_held_back = |halt: &OrderEntry| {
             halt.order.is_stop
                 && halt.order.until > unix
-                && ends_where_followed(entry, halt)
+                && ends_where_permitted(entry, halt)
                 && !is_void(halt)
         };
         is_void(entry) || (is_over(entry) && !self.entries().any(is_held_back))
@@ -339,7 +339,7 @@ pub(super) fn ids_ended_by(entry: &OrderEntry) -> impl Iterator<Item = &OrderId>
 
 /// Returns true if `later` ends `earlier` at the gateways that accept it as doing so. The caller
 /// checks whether this gateway is one of them.
-fn ends_where_followed(later: &OrderEntry, earlier: &OrderEntry) -> bool {
+fn ends_where_permitted(later: &OrderEntry, earlier: &OrderEntry) -> bool {
     let lists = |entry: &OrderEntry, other: &OrderEntry| {
         entry.order.ends.as_ref().is_some_and(|ends| ends.orders.contains(&other.id()))
     };
@@ -363,7 +363,7 @@ fn is_followed_wherever(entry: &OrderEntry, other: &OrderEntry) -> bool {
 
 /// Returns true if `later` ends `earlier` at every gateway.
 fn ends_everywhere(later: &OrderEntry, earlier: &OrderEntry) -> bool {
-    is_followed_wherever(later, earlier) && ends_where_followed(later, earlier)
+    is_followed_wherever(later, earlier) && ends_where_permitted(later, earlier)
 }
 
 /// Returns true if `new` has all the effects of `old`, so that a gateway with `new` can forget
@@ -394,7 +394,7 @@ fn makes_redundant(new: &OrderEntry, old: &OrderEntry) -> bool {
             let is_named =
                 |id: &OrderId| ends.orders.contains(id) || (is_full && id.region == new.region);
             new_order.made > old_order.made
-                && ends_where_followed(new, old)
+                && ends_where_permitted(new, old)
                 && ids_ended_by(old).all(is_named)
                 && must_be_kept_until(new) >= must_be_kept_until(old)
         }

@@ -57,7 +57,7 @@ impl ReqArgs {
             |(node, _): &(&Identity, Cow<'_, WorkResult>)| end.window.has_replied(node);
         Ok(match verdict {
             // The region of the remaining nodes was lost, or the user has interrupted the command.
-            _ if session.client.job.has_nodes_not_yet_sent_to() => Verdict::Partial,
+            _ if session.client.job.has_pending_nodes() => Verdict::Partial,
             _ if is_empty => Verdict::Good,
             Verdict::Nobody if results.iter().any(has_replied) => Verdict::Partial,
             Verdict::Good | Verdict::Partial | Verdict::Nobody | Verdict::Usage => verdict,

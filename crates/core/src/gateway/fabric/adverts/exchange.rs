@@ -118,7 +118,7 @@ impl AdvertExchange {
 
     /// Records the difference between two checksums, which is 0 if they are equal. Returns true if
     /// a digest is due. While the same difference lasts, digests are sent with growing pauses.
-    fn note_difference_and_check_digest_due(&mut self, difference: u64) -> bool {
+    fn record_checksum_difference(&mut self, difference: u64) -> bool {
         let is_same = std::mem::replace(&mut self.difference, difference) == difference;
         let before = if is_same { self.differences } else { 0 };
         let count = if difference == 0 { 0 } else { before.saturating_add(1) };
@@ -250,7 +250,7 @@ impl Adverts {
     pub(crate) fn on_checksum(&mut self, peer: &Peer, theirs: u64, now: Now) -> Option<Action> {
         let difference = self.checksum_of_shared_adverts(peer)?.wrapping_sub(theirs);
         let exchange = self.exchanges.get_mut(&peer.hello().gateway)?;
-        if exchange.note_difference_and_check_digest_due(difference) {
+        if exchange.record_checksum_difference(difference) {
             self.send_digest(peer, now)
         } else {
             None

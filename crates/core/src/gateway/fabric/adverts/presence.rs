@@ -178,7 +178,7 @@ impl Adverts {
     }
 
     /// Gives refused adverts another chance, because trust or the clock has changed.
-    pub(crate) fn give_refused_adverts_another_chance(&mut self) {
+    pub(crate) fn clear_advert_doubts(&mut self) {
         self.presences.doubted.clear();
         self.presences.changes = None;
         self.reset_digest_backoff();

@@ -106,7 +106,7 @@ impl Peer {
     ) -> IncomingFrameCheck {
         let size = |frame: &Frame| frame.weight().max(frame.end.body.payload().len() as u64);
         if arrived.weight < arrived.frame.as_deref().map_or(0, size) {
-            return IncomingFrameCheck::Breach(ProtocolViolation(
+            return IncomingFrameCheck::Violation(ProtocolViolation(
                 "sent a frame that is larger than its declared weight",
             ));
         }

@@ -107,9 +107,13 @@ impl RegionReplyCount {
     }
 
     /// Notes a refused reply. Returns true if it is the first of this node.
-    pub(super) fn on_reply_refused(&mut self, gateway: &GatewayId, sender: SenderHash) -> bool {
+    pub(super) fn record_reply_refused_here(
+        &mut self,
+        forwarded_by: &GatewayId,
+        sender: SenderHash,
+    ) -> bool {
         self.refused.len() < COUNTED_SIBLINGS_MAX
-            && self.refused.entry(gateway.clone()).or_default().insert(sender)
+            && self.refused.entry(forwarded_by.clone()).or_default().insert(sender)
     }
 
     pub(super) fn on_count_report(
@@ -202,7 +206,7 @@ impl RegionReplyCount {
         if let Some(sibling) = reports.queue_members_without_report().next() {
             return Count::Awaited(Some(sibling.gateway.to_string()));
         }
-        if !reports.prove_queue_group_never_empty() {
+        if !reports.was_queue_group_never_empty() {
             // A gateway that has not reported yet may be the one that was a member throughout.
             let silent = reachable.iter().find(|gateway| !reports.has_report_from(gateway));
             if silent.is_some() || reports.0.is_empty() {
@@ -335,7 +339,7 @@ impl UsableCountReports<'_> {
     /// Returns true if the queue group was never empty: a gateway was a member from the start, and
     /// has either stayed or handed over to a chain of successors of which the last has stayed. This
     /// matters because a broker discards replies while the group is empty.
-    fn prove_queue_group_never_empty(&self) -> bool {
+    fn was_queue_group_never_empty(&self) -> bool {
         let members =
             self.0.iter().copied().filter(|received| !received.report.member_for.is_zero());
         let (mut chain, mut later): (Vec<_>, Vec<_>) =

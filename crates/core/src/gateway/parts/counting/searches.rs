@@ -133,8 +133,10 @@ impl Searches {
             && let Some(search) = self.open.get_mut(request)
             && let Some(census) = search.regions.get_mut(&from.region)
             && let Ok(reply) = Transport::decode(payload.clone())
-            && census
-                .on_reply_refused(&from.gateway, SenderHash::of(reply.sender().unwrap_or_default()))
+            && census.record_reply_refused_here(
+                &from.gateway,
+                SenderHash::of(reply.sender().unwrap_or_default()),
+            )
         {
             search.refused += 1;
             self.refused += 1;

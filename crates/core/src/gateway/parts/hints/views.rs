@@ -7,7 +7,7 @@ use antiphon_wire::Collective;
 use super::Hinting;
 use crate::{
     Config, GatewayId, HintView, InterestView, RegionId,
-    fabric::hints::CollectiveHintIndex,
+    fabric::hints::AssembledCollectiveHints,
     gateway::parts::{broker::Broker, view::FabricView},
 };
 
@@ -61,7 +61,7 @@ fn some(read: Duration) -> Option<Duration> {
     (read > Duration::ZERO).then_some(read)
 }
 
-fn add(view: &mut HintView, gateway: &GatewayId, index: &CollectiveHintIndex) {
+fn add(view: &mut HintView, gateway: &GatewayId, index: &AssembledCollectiveHints) {
     let hints = &index.hints;
 
     view.identities = view.identities.max(hints.identities);

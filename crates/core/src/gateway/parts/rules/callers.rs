@@ -18,7 +18,7 @@ use crate::{
 impl Rules {
     /// Holds a message until its signature is verified. Returns the action that verifies it, if one is
     /// needed, or the message in `Err` if there is no room.
-    pub(crate) fn await_ping_as_proof_of_membership(
+    pub(crate) fn await_proof(
         &mut self,
         flow: FlowKey,
         held: HeldMessage,

@@ -34,7 +34,7 @@ pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state of the pings through the broker.
 #[derive(Debug, Default)]
-pub(super) struct BrokerPingState {
+pub(super) struct SiblingPinging {
     /// The siblings that count as members of the queue groups if they answer a ping. Limit:
     /// [`crate::Limits::gateways_max`].
     unproven: BTreeSet<GatewayId>,

@@ -50,7 +50,7 @@ impl Siblings {
     }
 
     /// Returns true if it is not known that a sibling answers pings. Counts wait only for one that does.
-    pub(super) fn is_not_known_to_answer_pings(&self, gateway: &GatewayId) -> bool {
+    pub(super) fn needs_trial_ping(&self, gateway: &GatewayId) -> bool {
         let watched = self.records.connection(gateway);
         self.pings.can_ping && watched.is_some_and(|watched| !watched.discoveries.answers_pings)
     }
