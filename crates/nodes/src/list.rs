@@ -170,7 +170,8 @@ impl NodeList {
         }
     }
 
-    /// Returns a number that changes whenever [`Self::summary`] may have.
+    /// Returns a number that changes whenever [`Self::summary`] may have. A change that only the
+    /// passing of time causes shows at the next review.
     pub fn summary_revision(&self) -> u64 {
         self.revision
     }

@@ -18,8 +18,8 @@
 //! client then sends no checksums.
 //!
 //! Every gateway of a region has its own copy of the list. The copies are usually equal. While they
-//! differ, a node counts as known if any copy has it, so that a gateway with an outdated copy
-//! cannot hide a missed node.
+//! differ, a node counts as known if any copy has it. The invariant is that a gateway with an
+//! outdated copy cannot hide a missed node.
 //!
 //! The other end of this exchange is `shell/names.rs` in the crate `gateway`.
 
@@ -174,7 +174,8 @@ impl KnownNodes {
         self.replies.record_reply(sender, region, at)
     }
 
-    /// Returns the nodes that have answered from a region or, for `None`, without passing a gateway.
+    /// Returns the number and checksum of the nodes that have replied from a region or, for `None`,
+    /// without passing a gateway.
     pub(crate) fn senders_from_region(&self, region: Option<&str>) -> Senders {
         let replies =
             region.map_or(Some(&self.replies.local), |name| self.replies.remote.get(name));

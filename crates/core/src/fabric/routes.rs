@@ -22,7 +22,7 @@
 //! Besides its next hops, a route names a *backup*: a peer whose own shortest paths do not lead
 //! back here (a loop-free alternate, RFC 5286). The backup is used as soon as no next hop can be
 //! used, until the tables are computed again. A frame that has visited the next hops and cannot use
-//! the backup takes an *escape*: any other peer that reaches its destination.
+//! the backup goes to a *last-resort peer*: any other peer that reaches its destination.
 
 mod distances;
 mod graph;
@@ -148,7 +148,8 @@ impl Routes {
         all
     }
 
-    /// Returns the same routes as [`Self::get_or_compute_table`], if they have been computed.
+    /// Returns the routes for frames created in `origin`, if they have been computed. Unlike
+    /// [`Self::get_or_compute_table`], it does not find the table that other regions' spokes share.
     pub(crate) fn cached_table(&self, origin: &RegionId) -> Option<&Table> {
         self.tables.get(&self.graph.origin(origin)).map(|kept| &kept.table)
     }

@@ -1,7 +1,7 @@
 //! The hints about our own region, as exact sets of hashed identities.
 //!
 //! An identity comes from the last reading of the brokers, from the configuration, or from a
-//! message that showed the node since that reading. The last two kinds are called *fresh*. Without
+//! message that showed the node since that reading. The last two kinds are called *recent*. Without
 //! them, a node that has just started would be ruled out until the next reading.
 
 use std::{
@@ -252,7 +252,7 @@ impl LocalHints {
         is_new
     }
 
-    /// Forgets the fresh identities that are older than two poll intervals. If a sibling now reads
+    /// Forgets the recent identities that are older than two poll intervals. If a sibling now reads
     /// the brokers (`siblings_read`), it also forgets our last reading once that is as old. Returns
     /// true if anything changed.
     pub(crate) fn expire_old_identities(&mut self, now: Duration, siblings_read: bool) -> bool {

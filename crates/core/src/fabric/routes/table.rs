@@ -13,7 +13,8 @@ use super::{
 use crate::model::id::{GatewayId, RegionId};
 use crate::model::route::{Backup, Route, SUSPECT_COST};
 
-/// Limit on the escapes to one region: as many as the gateways that a frame may visit by default.
+/// Limit on the last-resort peers for one region: as many as the gateways that a frame may visit
+/// by default.
 const LAST_RESORT_PEERS_MAX: usize = 8;
 
 /// The routes of one gateway for frames of one origin.

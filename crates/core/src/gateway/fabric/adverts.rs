@@ -3,8 +3,8 @@
 //! Each gateway describes itself in signed adverts: its links (its *topology*, which includes its
 //! address for peers that gossip does not reach), its region's collectives (its *offer*), and its
 //! hints. A *stamp*, which consists of the process's incarnation and a version, shows which of two
-//! adverts is newer. All gateways compute their routes from these adverts, so they need the same
-//! ones.
+//! adverts is newer. All gateways compute their routes from these adverts. The invariant is that
+//! linked peers end up with the same ones, because their routes could otherwise disagree for good.
 //!
 //! A link-state protocol usually floods every advert again at intervals, so that lost ones are
 //! repaired and those of dead routers expire. That would make the traffic of an idle fabric grow

@@ -13,6 +13,10 @@
 //! gateway first pings it through the broker. Likewise, a goodbye on a link does not show that the
 //! sibling has stopped taking replies, because the broker may hold an earlier connection of it.
 //!
+//! The invariant is that, where pings work, a sibling counts as a member of the queue groups until
+//! the broker or a beacon shows that it has left. Otherwise, a count could omit the replies that it
+//! has taken.
+//!
 //! - [`beacons`] are signed messages by which each gateway announces itself on its broker. The
 //!   gateway keeps [`records`] of their senders.
 //! - [`connections`] detects a dead sibling whose connection the broker still holds. It keeps a
@@ -53,7 +57,8 @@ pub(crate) struct Siblings {
     beacons: Beacons,
     joins: NewJoins,
 
-    /// The task that looks for a second cluster. Depends on links, adverts, our broker and beacons.
+    /// The task that looks for siblings on another cluster of brokers.
+    /// Depends on links, adverts, our broker and beacons.
     clusters: Task,
     pings: SiblingPinging,
     /// The siblings that only this gateway's files or gossip have named, and whose ping has no result

@@ -83,7 +83,8 @@ impl RegionList {
     /// the list.
     pub(super) fn has_room_for(&self, new: &SignedEntry, source: Source, used: usize) -> bool {
         let region = &new.entry.region;
-        // A full list must not keep a member from being removed, or its entries from being merged.
+        // A full list must not keep a member from being removed, or its revocations from being
+        // merged into less space.
         if (new.is_removal() && self.records.contains_key(region))
             || self.is_space_saving_merger(new, source)
         {

@@ -106,7 +106,7 @@ impl RegionReplyCount {
         self.has_passed_reply = true;
     }
 
-    /// Notes a refused reply. Returns true if it is the first of this node.
+    /// Notes a reply that this gateway has refused. Returns true if it is the first of this node.
     pub(super) fn record_reply_refused_here(
         &mut self,
         forwarded_by: &GatewayId,

@@ -84,7 +84,8 @@ impl AttendanceChecks {
         Some(if checked == scope { result.clone() } else { Attendance::Unknown })
     }
 
-    /// Gives up a check that takes too long, and begins the next one if the budget allows it.
+    /// Gives up the running check if it has timed out. If no check is running, begins the next one
+    /// when the budget allows it.
     pub(super) fn time_out_or_start_check(&mut self, now: Duration) -> Option<Action> {
         self.results.expire(now);
         if self.next_deadline()? > now {

@@ -133,7 +133,8 @@ impl WatchedConnection {
         self.joined == Some(true) && self.may_be_connected()
     }
 
-    /// Returns true unless the broker or a beacon has shown that it is outside the queue groups.
+    /// Returns true unless the broker or a beacon has shown that the gateway is outside the queue
+    /// groups.
     pub(super) fn may_take_replies(&self) -> bool {
         self.joined != Some(false) && self.may_be_connected()
     }

@@ -16,7 +16,8 @@
 //! each of them, except for a sole next hop, which the receipt shows to be alive. If one is
 //! *overdue*, or its session has broken since the request was sent, the client doubts the region.
 //!
-//! This is evidence, not proof: the gateway sees only the health of its own peers.
+//! The invariant is that a receipt alone never clears a region while a watched peer is overdue. The
+//! result is still evidence, not proof, because the gateway sees only the health of its own peers.
 
 use std::{collections::BTreeSet, time::Duration};
 
