@@ -56,7 +56,7 @@ impl Gateway {
         if news.has_other_troubles {
             self.adverts.schedule_advertising();
         }
-        self.counting.set_siblings(news.members, self.now.mono);
+        self.counting.set_siblings(news.members, &news.announced_members, self.now.mono);
         if news.may_be_split {
             self.counting.on_possible_split(self.now.mono);
         }

@@ -1,9 +1,12 @@
 //! The recent members of our region's queue group for replies.
 //!
-//! A broker discards replies while the group is empty. A report lists the siblings that are members
-//! now, and the census takes them for the successors of a gateway that has left. That is wrong if
-//! `us-1` drains, and `us-2` joins only some seconds later. So a gateway that has seen the group
-//! empty reports the arrival of the next member like a broken connection.
+//! A broker discards replies while the group is empty. So if a gateway drains during a search, the
+//! count is complete only if a *successor* was already in the group when that gateway left. The
+//! census takes the siblings that its report names as present for such successors.
+//!
+//! Suppose that `us-1` drains, and `us-2` joins a second later. `us-2` may have taken replies, so its
+//! report is needed, but it is no successor. The same holds for a sibling that merely may have been
+//! a member. The report of `us-1` therefore names these as having been in the group until just now.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,61 +25,38 @@ pub(crate) struct Group {
     /// The time at which this gateway joined. It stays during a drain.
     joined: Option<Duration>,
     has_left: bool,
-    occupancy: Occupancy,
     /// The last time at which replies may have been lost: a connection in the group ended uncleanly,
     /// the cluster may have been split, or the group was empty.
     broken: Option<Duration>,
     /// The time at which each sibling left, if it has. Limit: [`COUNTED_SIBLINGS_MAX`]; beyond it,
     /// the first to have left is forgotten.
     siblings: BTreeMap<Process, Option<Duration>>,
+    /// The siblings that have announced that they are members. After a drain, only those that have
+    /// been members ever since: the successors. Limit: [`crate::Limits::gateways_max`].
+    announced: BTreeSet<Process>,
     /// The last time at which a forgotten sibling was in the group.
     forgotten: Option<Duration>,
 }
 
-/// Whether the group has a member.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Occupancy {
-    /// This gateway has not joined on its current connection, and may not have heard all siblings yet.
-    #[default]
-    Unknown,
-    Occupied,
-    Empty,
-}
-
 impl Group {
     pub(super) fn on_inside(&mut self, now: Duration) {
-        self.joined.get_or_insert(now);
-        self.has_left = false;
-        self.review_occupancy(now);
+        // After a cancelled drain, the earlier membership does not count.
+        if std::mem::take(&mut self.has_left) || self.joined.is_none() {
+            self.joined = Some(now);
+        }
     }
 
     pub(super) fn on_outside(&mut self, now: Duration) {
-        self.joined = None;
+        // A sibling that has drained may have named this gateway as its successor.
+        if self.joined.take().is_some() && self.announced.is_empty() {
+            self.on_broken(now);
+        }
         self.has_left = false;
-        self.review_occupancy(now);
-    }
-
-    /// Notes that this gateway has no broker, and so cannot see the group.
-    pub(super) fn on_disconnected(&mut self) {
-        self.occupancy = Occupancy::Unknown;
     }
 
     /// Notes that this gateway drains, and gets no further reply.
-    pub(super) fn on_left(&mut self, now: Duration) {
+    pub(super) fn on_left(&mut self) {
         self.has_left = true;
-        self.review_occupancy(now);
-    }
-
-    fn review_occupancy(&mut self, now: Duration) {
-        let is_inside = self.joined.is_some() && !self.has_left;
-        if self.occupancy == Occupancy::Unknown && !is_inside {
-            return;
-        }
-        let has_member = is_inside || self.siblings.values().any(Option::is_none);
-        if has_member && self.occupancy == Occupancy::Empty {
-            self.on_broken(now);
-        }
-        self.occupancy = if has_member { Occupancy::Occupied } else { Occupancy::Empty };
     }
 
     pub(super) fn has_left(&self) -> bool {
@@ -87,8 +67,17 @@ impl Group {
         self.broken = Some(now);
     }
 
-    /// Sets the siblings that may be in the group now.
-    pub(crate) fn set_siblings(&mut self, members: BTreeSet<Process>, now: Duration) {
+    /// Sets the siblings that may be in the group now, and those of them that have announced it.
+    pub(crate) fn set_siblings(
+        &mut self,
+        members: BTreeSet<Process>,
+        announced: &BTreeSet<GatewayId>,
+        now: Duration,
+    ) {
+        let is_announced = |member: &&Process| {
+            announced.contains(&member.0) && (!self.has_left || self.announced.contains(member))
+        };
+        self.announced = members.iter().filter(is_announced).cloned().collect();
         for left in self.siblings.values_mut() {
             left.get_or_insert(now);
         }
@@ -98,7 +87,6 @@ impl Group {
             self.siblings.retain(|_, left| Some(left.unwrap_or(now)) != first);
             self.forgotten = first;
         }
-        self.review_occupancy(now);
     }
 
     pub(super) fn report(
@@ -109,10 +97,11 @@ impl Group {
     ) -> CountReport {
         let longest = reading.remembered_for;
         let since = |at: Duration| now.saturating_sub(at).min(longest);
-        let siblings = self.siblings.iter().map(|((gateway, incarnation), left)| CountedSibling {
-            gateway: gateway.clone(),
-            incarnation: *incarnation,
-            absent_for: left.map(since),
+        let siblings = self.siblings.iter().map(|(process, left)| {
+            let is_no_successor = self.has_left && !self.announced.contains(process);
+            let (gateway, incarnation) = process.clone();
+            let absent_for = left.or(is_no_successor.then_some(now)).map(since);
+            CountedSibling { gateway, incarnation, absent_for }
         });
         CountReport {
             incarnation,
@@ -133,23 +122,47 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Returns `unbroken_for` at second 10, for a gateway that drains at second 5.
-    fn unbroken_for(sibling_joins: Duration) -> Duration {
-        let mut group = Group::default();
-        let sibling = BTreeSet::from([("us-2".parse().unwrap(), None)]);
-        group.on_inside(Duration::ZERO);
-        if sibling_joins < SECOND * 5 {
-            group.set_siblings(sibling.clone(), sibling_joins);
-        }
-        group.on_left(SECOND * 5);
-        group.set_siblings(sibling, sibling_joins.max(SECOND * 5));
+    fn set_sibling(group: &mut Group, has_announced: bool, now: Duration) {
+        let name: GatewayId = "us-2".parse().unwrap();
+        let announced = BTreeSet::from_iter(has_announced.then(|| name.clone()));
+        group.set_siblings([(name, None)].into(), &announced, now);
+    }
+
+    fn report(group: &Group) -> CountReport {
         let reading = Reading { remembered_for: SECOND * 60, ..Reading::default() };
-        group.report(Incarnation(1), reading, SECOND * 10).unbroken_for
+        group.report(Incarnation(1), reading, SECOND * 10)
     }
 
     #[test]
-    fn handover_breaks_the_count_only_if_the_group_was_empty() {
-        assert_eq!(unbroken_for(SECOND * 4), SECOND * 60);
-        assert_eq!(unbroken_for(SECOND * 7), SECOND * 3);
+    fn successor_must_have_announced_its_membership_before_the_drain() {
+        for (has_announced, absent_for) in [(true, None), (false, Some(Duration::ZERO))] {
+            let mut group = Group::default();
+            group.on_inside(Duration::ZERO);
+            set_sibling(&mut group, has_announced, SECOND);
+            group.on_left();
+            set_sibling(&mut group, true, SECOND * 2);
+
+            assert_eq!(report(&group).siblings[0].absent_for, absent_for);
+        }
+    }
+
+    #[test]
+    fn membership_begins_again_after_a_cancelled_drain() {
+        let mut group = Group::default();
+        group.on_inside(Duration::ZERO);
+        group.on_left();
+        group.on_inside(SECOND * 7);
+
+        assert_eq!(report(&group).member_for, SECOND * 3);
+    }
+
+    #[test]
+    fn last_member_breaks_the_count_if_it_leaves_without_a_drain() {
+        let mut group = Group::default();
+        group.on_inside(Duration::ZERO);
+        group.on_outside(SECOND * 6);
+        group.on_inside(SECOND * 7);
+
+        assert_eq!(report(&group).unbroken_for, SECOND * 4);
     }
 }

@@ -6,7 +6,7 @@ use antiphon_wire::Transport;
 
 use super::{Counting, LISTEN_MAX, group::Process, queries::Query, taken::ReplyKey};
 use crate::{
-    BarrierId, CountBody, CountMessage, CountQuery, GatewayState,
+    BarrierId, CountBody, CountMessage, CountQuery, GatewayId, GatewayState,
     gateway::parts::{
         broker::{Broker, queue_groups::Intake},
         nodes::KnownNodes,
@@ -68,13 +68,12 @@ impl Counting {
             }
         } else if !is_subscribed && !group.has_left() {
             // This process may end before they are due. They stay, because the drain may be cancelled.
-            group.on_left(now);
+            group.on_left();
             reports.extend(queries.all().cloned());
         }
         queries
             .advance(siblings.time_of_first_unproven_discovery().filter(|_| broker.is_up()), now);
         if !broker.is_up() {
-            group.on_disconnected();
             reports.extend(queries.take_due());
         }
         reports.into_iter().map(|query| self.report(query, view, siblings, nodes)).collect()
@@ -123,9 +122,14 @@ impl Counting {
         self.taken.add(reply, now);
     }
 
-    /// Sets the siblings that may be in the group now.
-    pub(crate) fn set_siblings(&mut self, members: BTreeSet<Process>, now: Duration) {
-        self.group.set_siblings(members, now);
+    /// Sets the siblings that may be in the group now, and those of them that have announced it.
+    pub(crate) fn set_siblings(
+        &mut self,
+        members: BTreeSet<Process>,
+        announced: &BTreeSet<GatewayId>,
+        now: Duration,
+    ) {
+        self.group.set_siblings(members, announced, now);
     }
 
     pub(crate) fn on_connection_broken(&mut self, now: Duration) {

@@ -72,6 +72,8 @@ pub(crate) struct ConnectionReviewResult {
     pub(crate) may_be_split: bool,
     /// The gateways that may be in the queue groups, each with the incarnation in its last beacon.
     pub(crate) members: Vec<(GatewayId, Option<Incarnation>)>,
+    /// Those of them that have announced that they are in the queue groups.
+    pub(crate) announced_members: BTreeSet<GatewayId>,
 }
 
 impl Siblings {
@@ -330,6 +332,9 @@ impl Siblings {
                 && watched.may_take_queue_group_messages(status)
             {
                 review.members.push((gateway.clone(), watched.incarnation));
+                if watched.has_announced_membership() {
+                    review.announced_members.insert(gateway.clone());
+                }
             }
             // The watch of our own connection must end, because the readers do not open before then.
             let may_be_hidden_by_split =

@@ -61,18 +61,24 @@ impl Siblings {
                 ..status
             }
         };
-        let ConnectionReviewResult { pings, mut troubles, has_broken, may_be_split, members } =
-            if broker.is_up() {
-                for sibling in database.gateways_of(&view.me.region) {
-                    if status_of(sibling).has_broker {
-                        self.start_watching_connection(sibling, view.config, now);
-                    }
+        let ConnectionReviewResult {
+            pings,
+            mut troubles,
+            has_broken,
+            may_be_split,
+            members,
+            announced_members,
+        } = if broker.is_up() {
+            for sibling in database.gateways_of(&view.me.region) {
+                if status_of(sibling).has_broker {
+                    self.start_watching_connection(sibling, view.config, now);
                 }
-                self.review_watches(status_of, view.config, now)
-            } else {
-                self.pings.task.due = None;
-                ConnectionReviewResult::default()
-            };
+            }
+            self.review_watches(status_of, view.config, now)
+        } else {
+            self.pings.task.due = None;
+            ConnectionReviewResult::default()
+        };
         actions.extend(pings.into_iter().map(|gateway| Action::PingOnBroker { gateway }));
         troubles.split_servers.clone_from(&self.troubles.split_servers);
         troubles.node_loss = self.troubles.node_loss;
@@ -84,6 +90,7 @@ impl Siblings {
         });
         Some(ConnectionNews {
             members: members.collect(),
+            announced_members,
             has_other_troubles,
             has_broken,
             may_be_split,
@@ -137,6 +144,8 @@ fn sibling_status(gateway: &GatewayId, database: &Database, peers: &Peers) -> Si
 pub(crate) struct ConnectionNews {
     /// The siblings that may be in the queue groups, each with its incarnation if that is known.
     pub(crate) members: BTreeSet<(GatewayId, Option<Incarnation>)>,
+    /// Those of them that have announced that they are in the queue groups.
+    pub(crate) announced_members: BTreeSet<GatewayId>,
     /// True if the troubles that this gateway advertises have changed.
     pub(crate) has_other_troubles: bool,
     /// True if a connection in the queue groups has just ended in disorder.

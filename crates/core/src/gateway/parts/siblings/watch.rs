@@ -133,6 +133,12 @@ impl WatchedConnection {
         self.joined == Some(true) && self.may_be_connected()
     }
 
+    /// Returns true if the current process has announced that it is in the queue groups. It is not
+    /// enough that the broker may still hold an earlier connection there.
+    pub(super) fn has_announced_membership(&self) -> bool {
+        self.joined == Some(true) && self.earlier_held_until.is_none()
+    }
+
     /// Returns true unless the broker or a beacon has shown that the gateway is outside the queue
     /// groups.
     pub(super) fn may_take_replies(&self) -> bool {
