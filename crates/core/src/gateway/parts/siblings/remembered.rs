@@ -10,13 +10,15 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use super::{Siblings, watch::WatchedConnection};
+use super::{Siblings, watch::HELD_MAX};
 use crate::{Action, BrokerPing, Config, GatewayId, Member};
 
 impl Siblings {
     /// Returns the siblings that the next start has to ping.
     pub(crate) fn to_remember(&self, me: &GatewayId) -> BTreeSet<GatewayId> {
-        let members = self.records.gateways_with(WatchedConnection::may_take_replies);
+        let members = self.records.gateways_with(|watched| {
+            watched.may_take_replies() || watched.is_absent_but_may_return()
+        });
         members.chain(&self.remembered).filter(|gateway| *gateway != me).cloned().collect()
     }
 
@@ -40,8 +42,8 @@ impl Siblings {
         (is_new && self.pings.can_ping).then(|| Action::PingOnBroker { gateway: gateway.clone() })
     }
 
-    /// Pings the remembered siblings, and begins to watch those that swallow their ping. One that runs is
-    /// known from its beacons, and one without a connection must not delay any count.
+    /// Pings the remembered siblings, and begins to watch each when its first ping has a result. Until
+    /// then it does not count as a member, because one without a connection must not delay any count.
     pub(super) fn ping_remembered_siblings(
         &mut self,
         ping: &BrokerPing,
@@ -53,13 +55,19 @@ impl Siblings {
                 let remembered = self.remembered.iter().cloned();
                 return remembered.map(|gateway| Action::PingOnBroker { gateway }).collect();
             }
-            BrokerPing::Answered(gateway) | BrokerPing::NoSubscriber(gateway) => {
+            // The sibling runs, so its beacons will make it known.
+            BrokerPing::Answered(gateway) => {
                 self.remembered.remove(gateway);
             }
-            BrokerPing::Handled(gateway) => {
+            // Even a ping without a subscriber does not settle it, because the connection may be on
+            // a server that is split off for the moment.
+            BrokerPing::NoSubscriber(gateway) | BrokerPing::Handled(gateway) => {
                 if self.remembered.remove(gateway) {
                     self.start_watching_connection(gateway, config, now);
                     self.on_sibling_late_on_link(gateway, now);
+                    if let Some(watched) = self.records.connection_mut(gateway) {
+                        watched.may_return_until = Some(now + HELD_MAX);
+                    }
                 }
             }
         }

@@ -118,8 +118,12 @@ impl WatchedConnection {
     /// split off. The sibling's link and advert do not settle this, because they may belong to a
     /// later process that has shut down cleanly.
     pub(super) fn may_be_hidden_by_split(&self, now: Duration) -> bool {
-        matches!(self.state, ConnectionState::Absent { .. })
-            && self.may_return_until.is_some_and(|until| now < until)
+        self.is_absent_but_may_return() && self.may_return_until > Some(now)
+    }
+
+    /// Returns true if the broker lacks a connection that was, or may have been, dead.
+    pub(super) fn is_absent_but_may_return(&self) -> bool {
+        matches!(self.state, ConnectionState::Absent { .. }) && self.may_return_until.is_some()
     }
 
     pub(super) fn may_be_connected(&self) -> bool {
