@@ -462,9 +462,9 @@ impl Roster {
 }
 
 impl RosterEntry {
-    /// Returns true if the region is absent, and this gateway has never learned its collectives. That
-    /// happens after a start without files, because peers then report only that the region has joined.
-    pub(crate) fn has_unknown_offer(&self) -> bool {
+    /// Returns true if the region is absent, and this gateway knows no collective of it. That happens
+    /// after a start without files, because peers then report only that the region has joined.
+    pub(crate) fn is_absent_without_collectives(&self) -> bool {
         self.absence.is_some()
             && self.offer.collectives.is_empty()
             && self.offer.observed.is_empty()

@@ -26,7 +26,7 @@ use antiphon_wire::RequestHead;
 
 use crate::{
     Candidate, DropReason, Gateway, Offer, RegionId, Rejection, Target, Verdict,
-    fabric::{roster::RosterEntry, routes::Table},
+    fabric::routes::Table,
     gateway::parts::{
         hints::Hinting,
         ledger::Ledger,
@@ -244,13 +244,8 @@ impl Decider<'_> {
     /// Returns a candidate for every region that has advertised an offer, sorted by name. Other
     /// regions that hold the collective start as accepted.
     fn holders(&self, asked: &DecisionInput<'_>) -> Vec<Candidate> {
-        let roster = self.view.adverts.roster();
         let holds = |region: &RegionId, offer: &Offer| {
-            // An absent region with unknown collectives may have this one. The request must then
-            // count as dropped there, instead of leaving no trace.
-            self.rules.is_held(offer, &asked.head.collective, self.view.config)
-                || (offer.collectives.is_empty()
-                    && roster.get(region).is_some_and(RosterEntry::has_unknown_offer))
+            self.rules.may_be_held_by(region, offer, &asked.head.collective, self.view)
         };
         let mut regions: Vec<(&RegionId, bool)> = self
             .view

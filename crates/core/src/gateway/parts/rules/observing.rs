@@ -9,6 +9,7 @@ use antiphon_wire::{Collective, EventSubject};
 use super::Rules;
 use crate::{
     Config, CopiedBuckets, GatewayId, Offer, RegionId, WantedEvents,
+    fabric::roster::RosterEntry,
     gateway::parts::view::FabricView,
     model::policy::{Direction, Effect},
 };
@@ -104,7 +105,25 @@ impl Rules {
         !self.observes_any(config) && config.events.receive.accepts(subject, from, &config.export)
     }
 
-    /// Returns the other regions that hold a collective.
+    /// Returns true if a region holds a collective, or is absent and not known to hold any. A request
+    /// must count as dropped for such a region, instead of leaving no trace.
+    pub(crate) fn may_be_held_by(
+        &self,
+        region: &RegionId,
+        offer: &Offer,
+        collective: &Collective,
+        view: FabricView<'_>,
+    ) -> bool {
+        self.is_held(offer, collective, view.config)
+            || (offer.collectives.is_empty()
+                && view
+                    .adverts
+                    .roster()
+                    .get(region)
+                    .is_some_and(RosterEntry::is_absent_without_collectives))
+    }
+
+    /// Returns the other regions that may hold a collective.
     pub(crate) fn holding<'a>(
         &'a self,
         collective: &'a Collective,
@@ -112,7 +131,7 @@ impl Rules {
     ) -> impl Iterator<Item = &'a RegionId> + Clone {
         let offers = view.adverts.database().offers();
         let holding = offers.filter(move |(region, offer)| {
-            *region != view.region() && self.is_held(offer, collective, view.config)
+            *region != view.region() && self.may_be_held_by(region, offer, collective, view)
         });
         holding.map(|(region, _)| region)
     }
