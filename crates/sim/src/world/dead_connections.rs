@@ -36,12 +36,15 @@ impl World {
         };
         let mut connected = broker.connected();
         connected.retain(|other| *other != slot && is_target(other));
-        if connected.iter().any(|other| self.process(*other).paused.is_none()) {
-            self.report_ping(slot, BrokerPing::Answered(gateway.clone()));
-        } else if connected.is_empty() && !broker.dead().iter().any(is_target) {
+        let is_answered = connected.iter().any(|other| self.process(*other).paused.is_none());
+        if connected.is_empty() && !broker.dead().iter().any(is_target) {
             self.report_ping(slot, BrokerPing::NoSubscriber(gateway.clone()));
         }
-        self.report_ping(slot, BrokerPing::Handled(gateway));
+        self.report_ping(slot, BrokerPing::Handled(gateway.clone()));
+        // An answer has to pass the sibling, so a real broker confirms the ping first.
+        if is_answered {
+            self.report_ping(slot, BrokerPing::Answered(gateway));
+        }
     }
 
     /// Sends a report behind the broker's earlier messages. It draws no random delay, so that pings do
