@@ -23,7 +23,8 @@ pub(super) struct WatchedConnection {
     pub(super) state: ConnectionState,
     /// When it was last heard through the broker, or when the watch began.
     heard: Duration,
-    /// True if one of its connections may be in the queue groups; `None` before its first beacon.
+    /// True if one of its connections may be in the queue groups; `None` if that is unknown,
+    /// as it is before its first beacon.
     pub(super) joined: Option<bool>,
     /// The time until which the broker may hold a dead connection beside one that has not joined yet.
     earlier_held_until: Option<Duration>,
@@ -271,7 +272,11 @@ impl WatchedConnection {
                 }
                 // A sibling that still runs reports the end of its connection itself.
                 let has_died = self.joined.is_some() && !is_linked && !status.leaves;
-                return (was_lost || has_died) && self.may_take_queue_group_messages(status);
+                let has_broken =
+                    (was_lost || has_died) && self.may_take_queue_group_messages(status);
+                // If a split hides the sibling, it can join the queue groups without being heard.
+                self.joined.take_if(|joined| !*joined);
+                return has_broken;
             }
             ConnectionState::Absent { since } => {
                 self.state =
