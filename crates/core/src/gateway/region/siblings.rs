@@ -57,6 +57,9 @@ impl Gateway {
             self.adverts.schedule_advertising();
         }
         self.counting.set_siblings(news.members, &news.announced_members, self.now.mono);
+        if news.had_lost_gateway {
+            self.counting.on_connection_broken(self.now.mono);
+        }
         if news.may_be_split {
             self.counting.on_possible_split(self.now.mono);
         }

@@ -82,6 +82,7 @@ impl Siblings {
         actions.extend(pings.into_iter().map(|gateway| Action::PingOnBroker { gateway }));
         troubles.split_servers.clone_from(&self.troubles.split_servers);
         troubles.node_loss = self.troubles.node_loss;
+        let had_lost_gateway = !self.troubles.lost_gateways.is_empty();
         let has_other_troubles = troubles != self.troubles;
         self.troubles = troubles;
         let members = members.into_iter().map(|(gateway, by_beacon)| {
@@ -92,6 +93,7 @@ impl Siblings {
             members: members.collect(),
             announced_members,
             has_other_troubles,
+            had_lost_gateway,
             has_broken,
             may_be_split,
         })
@@ -150,6 +152,9 @@ pub(crate) struct ConnectionNews {
     pub(crate) has_other_troubles: bool,
     /// True if a connection in the queue groups has just ended in disorder.
     pub(crate) has_broken: bool,
+    /// True if a gateway was lost until this review. Its connection has swallowed replies until now,
+    /// even if a new process has just answered in its name.
+    pub(crate) had_lost_gateway: bool,
     /// True if the cluster may have been split since the last review. Only a lasting split is advertised.
     pub(crate) may_be_split: bool,
 }
