@@ -105,8 +105,8 @@ impl Rules {
         !self.observes_any(config) && config.events.receive.accepts(subject, from, &config.export)
     }
 
-    /// Returns true if a region holds a collective, or is absent and not known to hold any. A request
-    /// must count as dropped for such a region, instead of leaving no trace.
+    /// Returns true if a region holds a collective, or is absent and its collectives are unknown. A
+    /// request must count as dropped for such a region, instead of leaving no trace.
     pub(crate) fn may_be_held_by(
         &self,
         region: &RegionId,
@@ -114,13 +114,14 @@ impl Rules {
         collective: &Collective,
         view: FabricView<'_>,
     ) -> bool {
+        let is_unknown = || {
+            let database = view.adverts.database();
+            let known = view.adverts.roster().get(region);
+            known.is_some_and(RosterEntry::is_absent_without_collectives)
+                && database.gateways_of(region).all(|gateway| database.offer(gateway).is_none())
+        };
         self.is_held(offer, collective, view.config)
-            || (offer.collectives.is_empty()
-                && view
-                    .adverts
-                    .roster()
-                    .get(region)
-                    .is_some_and(RosterEntry::is_absent_without_collectives))
+            || (offer.collectives.is_empty() && is_unknown())
     }
 
     /// Returns the other regions that may hold a collective.
