@@ -207,8 +207,17 @@ fn restart_finds_the_dead_connection_of_a_sibling() {
 
 #[test]
 fn restart_forgets_a_sibling_without_a_connection() {
+    let no_subscriber = [BrokerPing::NoSubscriber, BrokerPing::Handled];
+    let mut bench = restarted_beside_sibling(&no_subscriber);
+
+    assert!(!is_lost_after(&mut bench, 10 * 60, &no_subscriber));
+    assert_eq!(bench.gateway.expected_regions(), []);
+    assert!(!is_lost_after(&mut bench, 10, &[BrokerPing::Handled]), "it is no longer pinged");
+}
+
+#[test]
+fn restart_finds_a_dead_connection_that_a_split_has_hidden() {
     let mut bench = restarted_beside_sibling(&[BrokerPing::NoSubscriber, BrokerPing::Handled]);
 
-    assert!(!is_lost_after(&mut bench, 10, &[BrokerPing::Handled]));
-    assert_eq!(bench.gateway.expected_regions(), []);
+    assert!(is_lost_after(&mut bench, 10, &[BrokerPing::Handled]));
 }
