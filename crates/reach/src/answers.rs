@@ -31,12 +31,20 @@ pub(crate) struct Answers {
     latest: BTreeMap<String, Received>,
     /// The latest answers that knew the request. A gateway forgets it when it restarts.
     carriers: BTreeMap<String, Received>,
-    /// The time of the first question whose answer has named each sibling. Limit: [`GATEWAYS_MAX`].
-    named_since: BTreeMap<String, Duration>,
+    /// The first mention of each sibling's current process. Limit: [`GATEWAYS_MAX`].
+    first_mentions: BTreeMap<String, FirstMention>,
     /// The first question that has asked for counts up to the current end of listening.
     pub(crate) counts_from: usize,
     /// True while the tallies that came with the attendance count, because the search may end early.
     pub(crate) uses_early_tallies: bool,
+}
+
+/// The first answer that has named one process of a sibling.
+#[derive(Clone, Copy, Debug)]
+struct FirstMention {
+    /// The time of the question that led to this answer.
+    asked: Duration,
+    incarnation: Option<u64>,
 }
 
 /// The merged reports about one region.
@@ -96,8 +104,14 @@ impl Answers {
             }
         }
         for sibling in &received.answer.siblings {
-            if self.named_since.len() < GATEWAYS_MAX {
-                self.named_since.entry(sibling.gateway.clone()).or_insert(received.asked);
+            let new = FirstMention { asked: received.asked, incarnation: sibling.incarnation };
+            if let Some(known) = self.first_mentions.get_mut(&sibling.gateway) {
+                // Gateways before 0.9.0 report no incarnation, which does not indicate a restart.
+                if new.incarnation.is_some() && new.incarnation != known.incarnation {
+                    *known = new;
+                }
+            } else if self.first_mentions.len() < GATEWAYS_MAX {
+                self.first_mentions.insert(sibling.gateway.clone(), new);
             }
         }
         if received.answer.carried > 0 {
@@ -151,10 +165,11 @@ impl Answers {
     }
 
     /// Returns the time from the first question that a silent sibling has ignored to its last beacon.
-    /// Questions count only once an answer has named it, because it may not have run before.
+    /// Questions count only once an answer has named its current process. A gateway that keeps crashing
+    /// also sends beacons and misses questions, but is not denied anything.
     pub(crate) fn alive_but_silent_for(&self, sibling: &Sibling) -> Option<Duration> {
         let heard = self.as_of()?.checked_sub(Duration::from_millis(sibling.heard_ms?))?;
-        heard.checked_sub(*self.named_since.get(&sibling.gateway)?)
+        heard.checked_sub(self.first_mentions.get(&sibling.gateway)?.asked)
     }
 
     /// Returns true if a gateway took the request, and then stopped answering without a goodbye.

@@ -172,6 +172,9 @@ pub struct Sibling {
     pub is_older: bool,
     /// The age of its last beacon; `None` if it has fallen silent.
     pub heard_ms: Option<u64>,
+    /// The incarnation in that beacon, which changes when the gateway restarts. Since 0.9.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incarnation: Option<u64>,
 }
 
 /// The state of one region, and the outcome of the request there. Defaults are left out, because a

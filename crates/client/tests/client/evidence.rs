@@ -117,7 +117,12 @@ fn region<'a>(answer: &'a mut ReachAnswer, name: &str) -> &'a mut RegionReport {
 fn leave_to_sibling(answer: &mut ReachAnswer) -> &mut Sibling {
     answer.carried = 0;
     answer.regions.values_mut().for_each(|report| report.delivery = None);
-    answer.siblings = vec![Sibling { gateway: "eu-2".into(), is_older: false, heard_ms: None }];
+    answer.siblings = vec![Sibling {
+        gateway: "eu-2".into(),
+        is_older: false,
+        heard_ms: None,
+        incarnation: None,
+    }];
     &mut answer.siblings[0]
 }
 

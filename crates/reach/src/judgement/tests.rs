@@ -42,7 +42,8 @@ fn federation_broker_does_not_excuse_a_dead_gateway() {
         has_local_reply: true,
         ..ClientObservations::default()
     };
-    let dead = Sibling { gateway: "eu-2".to_owned(), is_older: false, heard_ms: None };
+    let dead =
+        Sibling { gateway: "eu-2".to_owned(), is_older: false, heard_ms: None, incarnation: None };
     for (siblings, missing) in [(Vec::new(), 0), (vec![dead], 1)] {
         let regions = [("us".to_owned(), RegionReport::default())].into();
         let answer = ReachAnswer { siblings, regions, ..ReachAnswer::default() };

@@ -231,7 +231,12 @@ fn sibling_that_lived_only_between_two_questions_excuses_no_receipt() {
         let mut judge_at = |millis| {
             let at = Duration::from_millis(millis);
             let Question::Reach(question) = inquiry.question(at) else { panic!() };
-            let sibling = Sibling { gateway: "eu-2".into(), is_older: false, heard_ms: Some(500) };
+            let sibling = Sibling {
+                gateway: "eu-2".into(),
+                is_older: false,
+                heard_ms: Some(500),
+                incarnation: None,
+            };
             let answer = ReachAnswer {
                 sequence: question.sequence,
                 siblings: Vec::from_iter((millis >= named_from_ms).then_some(sibling)),

@@ -29,7 +29,7 @@ use antiphon_wire::reach::{
 };
 
 use crate::{
-    Gateway, GatewayId, Now, RegionId, RegionView,
+    Gateway, GatewayId, Incarnation, Now, RegionId, RegionView,
     delivery::records::Evidence,
     model::policy::{Action, CallerProof, Direction, Effect, PolicyRequest, Verdict},
 };
@@ -429,10 +429,14 @@ impl ReachAnswerBuilder<'_> {
     fn siblings_with_last_heard(&self) -> Vec<Sibling> {
         let lost = self.gateway.troubles(self.gateway.region()).lost_gateways;
         let mut heard: BTreeMap<_, _> = lost.iter().map(|gateway| (gateway, None)).collect();
-        heard.extend(self.gateway.siblings.heard_at().map(|(gateway, at)| (gateway, Some(at))));
-        let sibling = |(gateway, heard): (&GatewayId, Option<Duration>)| {
-            let heard_ms = heard.map(|at| millis(self.now.mono.saturating_sub(at)));
-            Sibling { gateway: gateway.to_string(), is_older: false, heard_ms }
+        for (beacon, at) in self.gateway.siblings.last_beacons() {
+            heard.insert(&beacon.gateway, Some((beacon.incarnation, *at)));
+        }
+        let sibling = |(gateway, heard): (&GatewayId, Option<(Incarnation, Duration)>)| Sibling {
+            gateway: gateway.to_string(),
+            is_older: false,
+            heard_ms: heard.map(|(_, at)| millis(self.now.mono.saturating_sub(at))),
+            incarnation: heard.map(|(incarnation, _)| incarnation.0),
         };
         heard.into_iter().map(sibling).collect()
     }

@@ -208,7 +208,12 @@ fn search_waits_in_any_doubt() {
         |answer| us(answer).early_tallies.values_mut().for_each(|tally| tally.absent = 0),
         |answer| {
             let gateway = "eu-2".to_owned();
-            answer.siblings.push(Sibling { gateway, is_older: false, heard_ms: Some(10) });
+            answer.siblings.push(Sibling {
+                gateway,
+                is_older: false,
+                heard_ms: Some(10),
+                incarnation: None,
+            });
         },
     ];
     for (index, edit) in doubts.into_iter().enumerate() {

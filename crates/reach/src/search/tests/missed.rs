@@ -413,8 +413,12 @@ fn sibling_that_has_just_died_is_a_doubt_if_a_server_is_silent_too() {
         region.report.is_local = true;
         assert!(!region.ping_all().is_partial());
 
-        region.siblings =
-            vec![Sibling { gateway: "us-3".to_owned(), is_older: false, heard_ms: Some(2000) }];
+        region.siblings = vec![Sibling {
+            gateway: "us-3".to_owned(),
+            is_older: false,
+            heard_ms: Some(2000),
+            incarnation: None,
+        }];
 
         assert_eq!(region.ping_all().is_partial(), is_in_doubt);
     }

@@ -93,9 +93,9 @@ impl Siblings {
         self.beacons.forget = self.records.beacons().map(|(_, at)| *at + self.beacons.expiry).min();
     }
 
-    /// Returns the gateways on our broker, each with the time of its last beacon.
-    pub(crate) fn heard_at(&self) -> impl Iterator<Item = (&GatewayId, Duration)> {
-        self.records.beacons().map(|(beacon, at)| (&beacon.gateway, *at))
+    /// Returns the last beacon of each gateway on our broker, with the time of its arrival.
+    pub(crate) fn last_beacons(&self) -> impl Iterator<Item = &(Beacon, Duration)> {
+        self.records.beacons()
     }
 
     /// Returns the other regions whose beacons reach our broker.
