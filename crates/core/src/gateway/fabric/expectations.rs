@@ -93,12 +93,22 @@ impl Expectations<'_> {
 
     /// Keeps the collectives that a region has forwarded beside an observer, while one of its gateways is
     /// lost. The observer's offer alone would make the region look like one that wants no requests.
-    pub(crate) fn keep_lost_forwarders(&self, known: &RosterEntry, new: &mut RosterEntry) {
+    ///
+    /// In a member region, that includes a gateway which has shut down cleanly, because a member stays
+    /// expected until an operator removes it.
+    pub(crate) fn keep_lost_forwarders(
+        &self,
+        region: &RegionId,
+        known: &RosterEntry,
+        new: &mut RosterEntry,
+    ) {
         let beside_observer = &known.offer.collectives & &known.offer.observed;
         let only_observed = &new.offer.observed - &new.offer.collectives;
         let hidden = &beside_observer & &only_observed;
         let mut lost = &known.gateways - &new.gateways;
-        lost.retain(|gateway| !self.members.leaves_in_order(gateway, self.view));
+        if !self.is_member(region) {
+            lost.retain(|gateway| !self.members.leaves_in_order(gateway, self.view));
+        }
         if !hidden.is_empty() && !lost.is_empty() {
             extend(&mut new.offer.collectives, &hidden);
             extend(&mut new.gateways, &lost);

@@ -173,7 +173,7 @@ impl Gateway {
         }
         new.is_offer_current = true;
         if let Some(known) = self.adverts.roster().get(region) {
-            self.expectations().keep_lost_forwarders(known, &mut new);
+            self.expectations().keep_lost_forwarders(region, known, &mut new);
         }
         if *region != self.me.region && self.adverts.roster_mut().on_region_advertised(region, new)
         {
