@@ -106,6 +106,7 @@ impl Expectations<'_> {
         let only_observed = &new.offer.observed - &new.offer.collectives;
         let hidden = &beside_observer & &only_observed;
         let mut lost = &known.gateways - &new.gateways;
+        lost.retain(|gateway| !self.rules.excludes(region, gateway));
         if !self.is_member(region) {
             lost.retain(|gateway| !self.members.leaves_in_order(gateway, self.view));
         }

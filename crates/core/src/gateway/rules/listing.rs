@@ -147,6 +147,15 @@ impl Gateway {
             self.members.forget_of_region(&member.gateway, &member.region);
         }
         self.on_distrusted(&excluded);
+        // A region may also be expected because of a gateway whose adverts expired long ago.
+        let mut remembered = Vec::new();
+        for (region, known) in self.adverts.roster().regions_with_stale_offer() {
+            let revoked = known.gateways.iter().find(|name| self.rules.excludes(region, name));
+            remembered.extend(revoked.map(|gateway| (gateway.clone(), region.clone())));
+        }
+        for (gateway, region) in remembered {
+            self.note_adverts_of(&gateway, &region);
+        }
         self.rules.forget_orders_of_removed();
     }
 
