@@ -166,7 +166,7 @@ impl Answers {
 
     /// Returns the time from the first question that a silent sibling has ignored to its last beacon.
     /// Questions count only once an answer has named its current process. A gateway that keeps crashing
-    /// also sends beacons and misses questions, but is not denied anything.
+    /// also sends beacons and misses questions, although it has permission to answer.
     pub(crate) fn alive_but_silent_for(&self, sibling: &Sibling) -> Option<Duration> {
         let heard = self.as_of()?.checked_sub(Duration::from_millis(sibling.heard_ms?))?;
         heard.checked_sub(self.first_mentions.get(&sibling.gateway)?.asked)

@@ -5,7 +5,7 @@
 //! census takes the siblings that its report names as present for such successors.
 //!
 //! Suppose that `us-1` drains, and `us-2` joins a second later. `us-2` may have taken replies, so its
-//! report is needed, but it is no successor. The same holds for a sibling that merely may have been
+//! report is needed, but it is not a successor. The same holds for a sibling that merely may have been
 //! a member. The report of `us-1` therefore names these as having been in the group until just now.
 
 use std::{
