@@ -32,6 +32,14 @@ pub enum DdlError {
         /// The cause.
         source: std::io::Error,
     },
+    /// A DDL is malformed.
+    #[error("the DDL {} is malformed", path.display())]
+    Malformed {
+        /// The file.
+        path: PathBuf,
+        /// The position and the cause.
+        source: serde_json::Error,
+    },
     /// The file for one agent describes another, which would get the request.
     #[error(
         "the DDL {} has the metadata.name {name:?}, so the request would not go to {agent:?}; correct that name, or rename the file",
@@ -44,13 +52,5 @@ pub enum DdlError {
         agent: String,
         /// The agent that the file describes.
         name: String,
-    },
-    /// A DDL is malformed.
-    #[error("the DDL {} is malformed", path.display())]
-    Malformed {
-        /// The file.
-        path: PathBuf,
-        /// The position and the cause.
-        source: serde_json::Error,
     },
 }
