@@ -198,3 +198,22 @@ fn node_that_leaves_between_both_pings_is_missed_if_its_region_notices() {
         assert_eq!(world.watch().violations(), []);
     }
 }
+
+#[test]
+fn region_with_an_observer_is_missing_until_its_stopped_forwarder_is_revoked() {
+    let text = "about = ''\nseeds = [1]\nrun_for = '240s'\n\
+         regions.eu = { nodes = 1, gateways = 1, listed = true }\n\
+         regions.us = { nodes = 2, gateways = 1, listed = true }\n\
+         places.observer = { region = 'us', observe = true }\n\
+         traffic = [{ from = 'eu', search = 'all', every = '20s', start = '30s' }]\n\
+         step = [{ at = '20s', drain = ['us-1'] }, { at = '200s', list = { by = 'eu', revoke = 'us-1' } }]\n";
+    let plan = Scenario::parse("observer", text).unwrap().plan("observer", text).unwrap();
+
+    let world = world_at(&plan, 1, gateway, Duration::from_secs(240));
+
+    let searches = world.watch().searches().iter();
+    let (before, after): (Vec<_>, Vec<_>) =
+        searches.partition(|search| search.period.end.as_secs() < 200);
+    assert!(!before.is_empty() && before.iter().all(|search| search.names("us")), "{before:?}");
+    assert!(after.last().is_some_and(|search| search.is_success()), "{after:?}");
+}
