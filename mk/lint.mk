@@ -19,7 +19,7 @@ check-workflows: ## test: Check the workflows in .github
 lint: check-scripts check-workflows ## test: Check format, lints and documentation
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
-	$(CARGO) clippy --workspace --locked --test vault --test console -- -D warnings # not among "all targets"
+	$(CARGO) clippy --workspace --locked --test vault --test console --test mutants -- -D warnings # not among "all targets"
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
 
 check: lint ## start: Check format, lints, documentation and dependencies

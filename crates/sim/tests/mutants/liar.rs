@@ -50,7 +50,7 @@ impl Liar {
     fn another(&self, link: LinkId) -> Option<&Hello> {
         let peer = self.peers.get(&link)?;
         let others = self.peers.values().filter(|one| one.region != peer.region);
-        others.filter(|one| one.region.as_str() != LIARS).nth(self.said as usize % 2)
+        others.filter(|one| one.region.as_str() != LIARS).nth((self.said % 2) as usize)
     }
 
     /// Changes some frames, so that another region seems to have created them, or so that they
@@ -103,7 +103,7 @@ impl Liar {
     fn false_adverts(&self, link: LinkId, now: Now) -> Option<Control> {
         let to = self.peers.get(&link)?;
         let usable = |peer: &&Hello| to.region != peer.region;
-        let named = self.known.values().filter(usable).nth(self.said as usize % 3)?;
+        let named = self.known.values().filter(usable).nth((self.said % 3) as usize)?;
         let place = Topology {
             state: GatewayState::Active,
             broker: true,

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use antiphon_core::{
     Action, Config, Control, Event, Gateway, LinkFact, Now, Snapshot,
-    regions::{ListMessage, RegionList, Signature, Source},
+    regions::{ListComparisonMessage, RegionList, Signature, Source},
 };
 use antiphon_sim::{Machine, Make, OPERATOR, gateway, run, swarm};
 
@@ -50,8 +50,8 @@ impl Mutant {
             Event::Listed { entries, .. } => entries,
             Event::Link(LinkFact::FromPeer { message: Control::List(message), .. }) => {
                 match message {
-                    ListMessage::Entries { entries, .. } => entries,
-                    ListMessage::Offer { is_whole: true, .. } => {
+                    ListComparisonMessage::Entries { entries, .. } => entries,
+                    ListComparisonMessage::Offer { is_whole: true, .. } => {
                         return self.defect != Defect::NeverCatchesUp;
                     }
                     _ => return true,
@@ -72,7 +72,7 @@ impl Mutant {
                 let others = self.shown.entries().filter(|it| !new.contains(&&it.entry.region));
                 let kept = others.cloned().map(Arc::new).chain(entries.clone()).collect::<Vec<_>>();
                 self.shown =
-                    RegionList::new(self.shown.fabric().clone(), self.shown.signers().into());
+                    RegionList::new(self.shown.fabric_name().clone(), self.shown.signers().into());
                 self.shown.merge(kept, Source::Untrusted);
             }
             Defect::ForgetsTheList | Defect::NeverCatchesUp => {}
