@@ -192,7 +192,7 @@ impl RegionReplyCount {
         DueCountQueries { gateways, age: next, wait: next.saturating_sub(age) }
     }
 
-    /// Returns the count, or the reason why there is none, for a client that listens for
+    /// Returns the count, or the reason why it is missing, for a client that listens for
     /// `client_timeout`.
     pub(super) fn count_from_reports(
         &self,

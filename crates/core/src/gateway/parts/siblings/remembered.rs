@@ -5,8 +5,8 @@
 //! and give it a share of the replies. A gateway that started in that time would report a count without any
 //! gap. So it stores the names of its siblings, and pings each of them before it joins the queue groups.
 //!
-//! A gateway that has lost its files learns these names from gossip instead. Gossip only suggests whom to
-//! ping: the broker shows whether that sibling still has a connection.
+//! A gateway that has lost its files learns these names from gossip instead. A record from gossip only
+//! leads to a ping, and the broker then shows whether that sibling still has a connection.
 
 use std::{collections::BTreeSet, time::Duration};
 
