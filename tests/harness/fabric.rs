@@ -258,16 +258,6 @@ impl Fabric {
     }
 }
 
-/// Returns settings that give all links of a gateway the same cost. With measured round trips, two
-/// links could be cheaper than one on a busy machine.
-///
-/// # Panics
-/// Never: it is valid TOML.
-#[must_use]
-pub fn even_costs() -> toml::Table {
-    toml::from_str("[link]\ncosts = { eu = 10, us = 10, ap = 10 }").expect("valid TOML")
-}
-
 /// Runs the `antiphon` binary.
 ///
 /// # Panics

@@ -20,9 +20,10 @@ mod peer;
 mod sick_host;
 mod stream;
 
+pub use antiphon_lab::even_costs;
 pub use cargo::{libraries, metadata, normal_tree, workspace_root};
 pub use emulation::memory_kib;
-pub use fabric::{Fabric, collectives, drops, even_costs, program, run, vector};
+pub use fabric::{Fabric, collectives, drops, program, run, vector};
 pub use folder::Folder;
 pub use hostile::{Hostile, Said};
 pub use load::{Answered, Load};

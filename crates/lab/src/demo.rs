@@ -19,8 +19,8 @@ use serde_json::Value;
 
 use self::shell::Shell;
 use crate::{
-    Lab, Nodes, Options, ReadyCheck, Relayed, UpError, node_config::NodeFiles, progress::Terminal,
-    wait,
+    Lab, Nodes, Options, ReadyCheck, Relayed, UpError, even_costs, node_config::NodeFiles,
+    progress::Terminal, wait,
 };
 
 /// Number of nodes in each region.
@@ -94,6 +94,7 @@ async fn show(folder: &Path, program: &Path, ready: ReadyCheck) -> Result<(), De
     options.last_node_apart = true;
     options.node_audit = true;
     options.relayed = Relayed::Links;
+    options.gateway_settings = even_costs();
     options.ready = Some(ready);
     let failed =
         |step, source| DemoError::Step { step, folder: dir.clone(), source: Box::new(source) };

@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub use error::UpError;
 pub(crate) use error::down_command;
 pub(crate) use list::List;
-pub use options::{Options, ReadyCheck, Relayed};
+pub use options::{Options, ReadyCheck, Relayed, even_costs};
 pub use region::{Gateway, Nodes, Region};
 pub(crate) use start::again::start_stopped;
 pub(crate) use start::join::add_region;

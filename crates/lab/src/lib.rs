@@ -24,5 +24,5 @@ mod running;
 mod sockets;
 pub mod wait;
 
-pub use lab::{Gateway, Lab, Nodes, Options, ReadyCheck, Region, Relayed, UpError};
+pub use lab::{Gateway, Lab, Nodes, Options, ReadyCheck, Region, Relayed, UpError, even_costs};
 pub use manifest::{ClientFiles, GatewayEntry, Manifest, ManifestError, PkiFiles, RegionEntry};

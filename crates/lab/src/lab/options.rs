@@ -59,6 +59,14 @@ pub struct Options {
     pub lifetime: Lifetime,
 }
 
+/// Returns [`Options::gateway_settings`] that give all links of the first three regions the same cost,
+/// so that the route with the fewest links wins. Measured round trips on one machine are only noise,
+/// and can make a path through a sibling cheaper than the direct link for as long as the lab runs.
+#[must_use]
+pub fn even_costs() -> toml::Table {
+    toml::toml! { link = { costs = { eu = 10, us = 10, ap = 10 } } }
+}
+
 /// The connections that pass through relays, which can delay, hold or cut them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Relayed {
