@@ -36,8 +36,10 @@ pub(crate) struct Halts {
     ending: BTreeSet<OrderId>,
     /// The hosts that have had their own policy for halts. Only the model covers them.
     selective: BTreeSet<Slot>,
-    /// The hosts that have learned who the sites are. They must know that until their files are replaced.
+    /// The hosts that have learned their own role. They must know it until their files are replaced.
     informed: BTreeSet<Slot>,
+    /// The sites that each host has learned of from a hub. It must know them for just as long.
+    known_sites: BTreeMap<Slot, BTreeSet<RegionId>>,
     /// The regions that last lost files when no link had carried their latest signatures abroad.
     restored_alone: BTreeSet<RegionId>,
 }
@@ -88,6 +90,7 @@ impl World {
             .any(|link| link.region != region && has_carried_orders(&link));
         let halts = &mut self.watch_mut().halts;
         halts.informed.remove(&slot);
+        halts.known_sites.remove(&slot);
         halts.seen.retain(|(host, _), _| *host != slot);
         if is_linked {
             halts.restored_alone.remove(&region);
@@ -130,6 +133,7 @@ impl World {
             self.violate_halts(slot, &format!("has accepted a halt of {stop} without an effect"));
         }
         self.note_informed_hosts();
+        self.note_known_sites();
         let given: Vec<_> = self.watch().halts.entries().cloned().collect();
         for (position, halt) in given.iter().enumerate().filter(|(_, it)| it.order.is_stop) {
             for slot in self.slots() {
@@ -152,6 +156,28 @@ impl World {
         }
     }
 
+    /// Notes the sites that each host knows. Snapshots are expensive, so this waits for the first order.
+    fn note_known_sites(&mut self) {
+        if self.watch().spokes.is_empty() || self.watch().halts.given.is_empty() {
+            return;
+        }
+        for slot in self.slots() {
+            let regions = self.snapshot(slot).into_iter().flat_map(|view| view.regions);
+            let sites = regions.filter(|view| view.spoke).map(|view| view.region);
+            self.watch_mut().halts.known_sites.entry(slot).or_default().extend(sites);
+        }
+    }
+
+    /// Returns true if a site has lifted this subject, and the host takes that site for a data centre.
+    /// Only a hub can correct it, so the lift counts there until the host hears from one.
+    fn is_lifted_by_unknown_site(&self, slot: Slot, stop: &Stop) -> bool {
+        let Watch { halts, spokes, .. } = self.watch();
+        let is_known = |site| halts.known_sites.get(&slot).is_some_and(|all| all.contains(site));
+        let mut lifts = halts.entries().filter(|it| !it.order.is_stop && it.order.stop == *stop);
+        !spokes.contains(&self.config(slot).region)
+            && lifts.any(|lift| spokes.contains(&lift.region) && !is_known(&lift.region))
+    }
+
     /// Returns true if a host is in a site, and neither its configuration nor its files can show that.
     fn is_unaware_site(&self, slot: Slot) -> bool {
         let config = self.config(slot);
@@ -168,7 +194,9 @@ impl World {
         {
             return;
         }
-        let is_ended = effect == OrderEffect::Ended && !self.has_only_namesake(slot, halt);
+        let is_ended = effect == OrderEffect::Ended
+            && !self.has_only_namesake(slot, halt)
+            && !self.is_lifted_by_unknown_site(slot, &halt.order.stop);
         let Watch { halts, spokes, .. } = self.watch_mut();
         let is_lifted_by_site = halts.entries().any(|it| {
             !it.order.is_stop && it.order.stop == halt.order.stop && spokes.contains(&it.region)
@@ -246,6 +274,11 @@ impl World {
         known.extend(self.copies([slot]));
         let subjects: BTreeSet<_> = known.iter().map(|(_, entry)| &entry.order.stop).collect();
         for stop in subjects.into_iter().filter(|stop| stop.is_halt()) {
+            // A region that was removed from the list may never hear from a hub again.
+            let was_removed = self.watch().membership.was_removed(&view.region);
+            if was_removed && self.is_lifted_by_unknown_site(slot, stop) {
+                continue;
+            }
             let Some(observer) = self.observer(slot, stop, &known) else { continue };
             let lasting =
                 holding(view).filter(|halt| halt.order.stop == *stop && halt.order.is_forever());
