@@ -168,14 +168,27 @@ impl World {
         }
     }
 
-    /// Returns true if a site has lifted this subject, and the host takes that site for a data centre.
-    /// Only a hub can correct it, so the lift counts there until the host hears from one.
-    fn is_lifted_by_unknown_site(&self, slot: Slot, stop: &Stop) -> bool {
+    /// Returns true if a site has lifted this halt, and the host still takes that site for a data
+    /// centre. The lift counts there until the host learns of the site, which takes a hub.
+    fn is_lifted_by_unknown_site(&self, slot: Slot, halt: &OrderId, stop: &Stop) -> bool {
         let Watch { halts, spokes, .. } = self.watch();
-        let is_known = |site| halts.known_sites.get(&slot).is_some_and(|all| all.contains(site));
-        let mut lifts = halts.entries().filter(|it| !it.order.is_stop && it.order.stop == *stop);
-        !spokes.contains(&self.config(slot).region)
-            && lifts.any(|lift| spokes.contains(&lift.region) && !is_known(&lift.region))
+        let config = self.config(slot);
+        let is_unknown_site = |region: &RegionId| {
+            spokes.contains(region)
+                && !config.spokes.contains(region)
+                && !halts.known_sites.get(&slot).is_some_and(|known| known.contains(region))
+        };
+        let lifts =
+            halts.given.iter().filter(|it| it.entry.order.stop == *stop && it.ends.contains(halt));
+        let mut regions = lifts.map(|lift| &lift.entry.region);
+        !spokes.contains(&config.region)
+            && regions.any(|region| *region != halt.region && is_unknown_site(region))
+    }
+
+    /// Returns true if the list of a running gateway has removed this region.
+    fn is_removed(&self, region: &RegionId) -> bool {
+        let mut gateways = self.slots().filter_map(|slot| self.honest_gateway(slot));
+        gateways.any(|gateway| gateway.region_list().is_removed(region))
     }
 
     /// Returns true if a host is in a site, and neither its configuration nor its files can show that.
@@ -196,7 +209,7 @@ impl World {
         }
         let is_ended = effect == OrderEffect::Ended
             && !self.has_only_namesake(slot, halt)
-            && !self.is_lifted_by_unknown_site(slot, &halt.order.stop);
+            && !self.is_lifted_by_unknown_site(slot, &halt.id(), &halt.order.stop);
         let Watch { halts, spokes, .. } = self.watch_mut();
         let is_lifted_by_site = halts.entries().any(|it| {
             !it.order.is_stop && it.order.stop == halt.order.stop && spokes.contains(&it.region)
@@ -274,16 +287,17 @@ impl World {
         known.extend(self.copies([slot]));
         let subjects: BTreeSet<_> = known.iter().map(|(_, entry)| &entry.order.stop).collect();
         for stop in subjects.into_iter().filter(|stop| stop.is_halt()) {
-            // A region that was removed from the list may never hear from a hub again.
-            let was_removed = self.watch().membership.was_removed(&view.region);
-            if was_removed && self.is_lifted_by_unknown_site(slot, stop) {
-                continue;
-            }
             let Some(observer) = self.observer(slot, stop, &known) else { continue };
             let lasting =
                 holding(view).filter(|halt| halt.order.stop == *stop && halt.order.is_forever());
             let found: BTreeSet<_> = lasting.map(OrderView::id).collect();
-            let expected = observer.in_force();
+            let mut expected = observer.in_force();
+            // A removed region has no link to a hub, so it cannot learn of further sites.
+            if self.is_removed(&view.region) {
+                expected.retain(|halt| {
+                    found.contains(halt) || !self.is_lifted_by_unknown_site(slot, halt, stop)
+                });
+            }
             if found != expected && !observer.is_undecided() {
                 self.violate_halts(
                     slot,
