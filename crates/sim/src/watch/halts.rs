@@ -185,12 +185,6 @@ impl World {
             && regions.any(|region| *region != halt.region && is_unknown_site(region))
     }
 
-    /// Returns true if the list of a running gateway has removed this region.
-    fn is_removed(&self, region: &RegionId) -> bool {
-        let mut gateways = self.slots().filter_map(|slot| self.honest_gateway(slot));
-        gateways.any(|gateway| gateway.region_list().is_removed(region))
-    }
-
     /// Returns true if a host is in a site, and neither its configuration nor its files can show that.
     fn is_unaware_site(&self, slot: Slot) -> bool {
         let config = self.config(slot);
@@ -285,6 +279,8 @@ impl World {
         let mut known = self.copies(peers);
         known.retain(|(_, entry)| !self.watch().spokes.separates(&view.region, &entry.region));
         known.extend(self.copies([slot]));
+        let mut reached = view.regions.iter().filter(|region| region.route.is_some());
+        let reaches_hub = reached.any(|reached| self.watch().hubs.contains(&reached.region));
         let subjects: BTreeSet<_> = known.iter().map(|(_, entry)| &entry.order.stop).collect();
         for stop in subjects.into_iter().filter(|stop| stop.is_halt()) {
             let Some(observer) = self.observer(slot, stop, &known) else { continue };
@@ -292,8 +288,8 @@ impl World {
                 holding(view).filter(|halt| halt.order.stop == *stop && halt.order.is_forever());
             let found: BTreeSet<_> = lasting.map(OrderView::id).collect();
             let mut expected = observer.in_force();
-            // A removed region has no link to a hub, so it cannot learn of further sites.
-            if self.is_removed(&view.region) {
+            // A gateway that is cut off from all hubs, as after its revocation, learns of no new site.
+            if !reaches_hub {
                 expected.retain(|halt| {
                     found.contains(halt) || !self.is_lifted_by_unknown_site(slot, halt, stop)
                 });
