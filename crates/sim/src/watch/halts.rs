@@ -62,6 +62,12 @@ impl Halts {
         self.given.iter().map(|command| &command.entry)
     }
 
+    /// Returns the regions that have given an order which should end this halt.
+    fn regions_ending(&self, halt: &OrderId, stop: &Stop) -> impl Iterator<Item = &RegionId> {
+        let ends_halt = |it: &&Command| it.entry.order.stop == *stop && it.ends.contains(halt);
+        self.given.iter().filter(ends_halt).map(|command| &command.entry.region)
+    }
+
     /// Returns true if no operator has given an order that could end the one at this position.
     fn is_unchallenged(&self, position: usize, halt: &OrderEntry) -> bool {
         self.given.iter().skip(position + 1).all(|later| later.entry.order.stop != halt.order.stop)
@@ -178,9 +184,7 @@ impl World {
                 && !config.spokes.contains(region)
                 && !halts.known_sites.get(&slot).is_some_and(|known| known.contains(region))
         };
-        let lifts =
-            halts.given.iter().filter(|it| it.entry.order.stop == *stop && it.ends.contains(halt));
-        let mut regions = lifts.map(|lift| &lift.entry.region);
+        let mut regions = halts.regions_ending(halt, stop);
         !spokes.contains(&config.region)
             && regions.any(|region| *region != halt.region && is_unknown_site(region))
     }
@@ -356,10 +360,8 @@ impl World {
     /// and returns with the list, so only the model covers it.
     fn depends_on_list(&self, halt: &OrderId, stop: &Stop) -> bool {
         let Watch { halts, membership, .. } = self.watch();
-        let mut lifts =
-            halts.given.iter().filter(|it| it.entry.order.stop == *stop && it.ends.contains(halt));
         membership.was_removed(&halt.region)
-            || lifts.any(|lift| membership.was_removed(&lift.entry.region))
+            || halts.regions_ending(halt, stop).any(|region| membership.was_removed(region))
     }
 
     /// Returns true if a halt has not reached a gateway, but another order with its id has. A region
