@@ -1,4 +1,4 @@
-//! Checks what keeps searches from ending with the last reply.
+//! Checks what keeps discoveries from ending with the last reply.
 
 use std::collections::BTreeSet;
 
@@ -9,26 +9,26 @@ use crate::output::human;
 
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "BROK-045",
-    title: "Searches can end with the last reply",
-    meaning: "An unfiltered search can end before its timeout only if the gateways see every \
-                  subscriber in the regions involved. Leaf connections, NATS gateways and tools \
-                  that subscribe to discoveries prevent that. So does a server with over 100,000 \
-                  subscriptions, or without a monitoring endpoint. Commands then take longer but \
-                  give the same results, so this is only advice.",
+    title: "Discoveries can end with the last reply",
+    meaning: "An unfiltered discovery can end before its timeout only if the gateways see every \
+              subscriber in the regions involved. Leaf connections, NATS gateways and tools \
+              that subscribe to discoveries prevent that. So does a server with over 100,000 \
+              subscriptions, or without a monitoring endpoint. Commands then take longer but \
+              give the same results, so this is only advice.",
     next: Advice::hint(
         "remove the cause, or accept the wait: \
          docs/reference/missing-regions.md#how-long-the-client-waits",
     ),
-    test: Test::Running(searches_end_early),
+    test: Test::Running(discoveries_end_early),
 }];
 
-/// A lasting reason why searches wait for their timeout.
+/// A lasting reason why discoveries wait for their timeout.
 struct Cause<'a> {
     region: &'a str,
     text: String,
 }
 
-fn searches_end_early(evidence: &Evidence) -> Outcome {
+fn discoveries_end_early(evidence: &Evidence) -> Outcome {
     let mut causes: Vec<_> = of_servers(evidence).collect();
     for (region, reports) in evidence.by_region() {
         let region = region.as_str();
@@ -39,9 +39,9 @@ fn searches_end_early(evidence: &Evidence) -> Outcome {
     let explained: BTreeSet<_> = causes.iter().map(|cause| cause.region).collect();
     let reported = evidence.reports().filter_map(of_recent_searches);
     causes.extend(reported.filter(|cause| !explained.contains(cause.region)));
-    let findings = causes
-        .iter()
-        .map(|cause| Finding::advice(format!("searches wait for their timeout: {}", cause.text)));
+    let findings = causes.iter().map(|cause| {
+        Finding::advice(format!("discoveries wait for their timeout: {}", cause.text))
+    });
     Outcome::of(findings, "nothing lasting delays them").lacking(coverage::unread_servers(evidence))
 }
 

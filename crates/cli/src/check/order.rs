@@ -54,7 +54,7 @@ const CAUSES_FIRST: &[&str] = &[
     "BROK-014",
     "RUNT-008",
     "RUNT-009",
-    // Many faults also make searches wait.
+    // Many faults also make discoveries wait.
     "BROK-045",
 ];
 

@@ -23,8 +23,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "VERS-002",
         title: "No gateway is more than one release behind",
-        meaning: "Gateways are more than one release apart. Each release links only with the \
-                  previous one, so upgrade one release at a time.",
+        meaning: "Gateways are more than one release apart. Only links with the previous \
+                  release are guaranteed, so finish each upgrade before you start the next.",
         next: Advice::hint("upgrade the oldest gateways first"),
         test: Test::Running(neighbours),
     },

@@ -37,7 +37,7 @@ const UNPROVEN: &str = "E2E-003";
 
 /// Checks that cannot fail without a second one. Three regions in a line have no alternative route.
 /// Gateways that are two
-/// releases apart also run different releases. Searches wait while a server is not read.
+/// releases apart also run different releases. Discoveries wait while a server is not read.
 const ALSO: [(&str, &str); 4] = [
     ("ROUTE-005", "ROUTE-003"),
     ("ROUTE-003", "ROUTE-005"),

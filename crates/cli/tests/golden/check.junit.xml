@@ -104,7 +104,7 @@
     <testcase classname="antiphon.check.broker" name="BROK-022 Node lists are complete and current"><system-out>3 regions</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-023 Servers use renewed certificates"><system-out>the first expires in 60 days</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-025 Service lookups put little load on brokers"><skipped message="not checked at us-2, which did not answer (the rest: at 5 gateways)"/></testcase>
-    <testcase classname="antiphon.check.broker" name="BROK-045 Searches can end with the last reply"><skipped message="not checked at us-2, which did not answer (the rest: nothing lasting delays them)"/></testcase>
+    <testcase classname="antiphon.check.broker" name="BROK-045 Discoveries can end with the last reply"><skipped message="not checked at us-2, which did not answer (the rest: nothing lasting delays them)"/></testcase>
   </testsuite>
   <testsuite name="policy" tests="26" failures="0" errors="0" skipped="24">
     <testcase classname="antiphon.check.policy" name="POLI-001 Every region exports a collective"><system-out>3 regions</system-out></testcase>
