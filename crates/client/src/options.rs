@@ -124,7 +124,7 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
         (
             RUNNING,
             option(JOB, "NAME").help(
-                "Create or continue this job. You can safely rerun the command: Antiphon sends the action to each node only once (though in rare cases a cluster of brokers can duplicate it), and the command exits with 0 only when the job is finished",
+                "Create or continue this job. You can safely rerun the command: unless you ask for a retry, Antiphon never resends the action to a node that may have run it (though in rare cases a cluster of brokers can duplicate it), and the command exits with 0 only when the job is finished",
             ),
         ),
         (
