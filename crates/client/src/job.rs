@@ -14,10 +14,10 @@
 //!
 //! # Invariants
 //!
-//! - **A node is sent the action only once, unless a person retries it.** `Exchange::send` records
-//!   each batch on the disk before it publishes the batch. In the other order, a crash in between
-//!   would make the next run send it again. The cost is that such a crash leaves nodes which count
-//!   as asked, although they never received the request.
+//! - **A node that may have run the action is not sent it again, unless a person retries it.**
+//!   `Exchange::send` records each batch on the disk before it publishes the batch. In the other
+//!   order, a crash in between would make the next run send it again. The cost is that such a crash
+//!   leaves nodes which count as asked, although they never received the request.
 //! - **No node leaves a job without a trace.** It is done, still open, or left out with a reason
 //!   ([`state`]). Otherwise, a job could be reported as finished because it had forgotten a node.
 //! - **A rerun does not undo a stop.** A failed playbook *holds* its job until a person releases
