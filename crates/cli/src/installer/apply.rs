@@ -51,7 +51,7 @@ pub(crate) struct Written {
 /// The gateway, with the new configuration.
 pub(crate) struct Running {
     pub(crate) report: Report,
-    /// `None` if the gateway was started or restarted.
+    /// `None` if no running gateway was asked to reload.
     pub(crate) reload: Option<Reload>,
     /// The links with the gateways of `--peer`.
     pub(crate) links: Vec<Link>,
@@ -59,7 +59,8 @@ pub(crate) struct Running {
     pub(crate) others: BTreeMap<String, Report>,
 }
 
-/// A reload that the gateway has accepted.
+/// A gateway's answer to a reload of valid files. If it has not accepted them, it is restarted, so the
+/// changes that it lists take effect either way.
 pub(crate) struct Reload {
     /// The report from before, because a reload makes a gateway forget the hosts that it has refused.
     pub(crate) before: Report,

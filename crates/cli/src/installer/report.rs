@@ -154,9 +154,12 @@ fn headline(plan: &Plan<'_>, config: &Config) -> String {
 fn earlier_edits(plan: &Plan<'_>, reload: &Reload) -> Vec<String> {
     let own_changes = difference::changes(plan);
     let edits = reload.outcome.changes.iter().filter(|change| !own_changes.contains(change));
-    let edits = edits.map(|edit| {
-        format!("Your earlier edit is now in force: {}", clean_line(&edit.to_string()))
-    });
+    // Before a first run there was no file to edit, but a gateway may still run with a deleted one.
+    let label = match plan.run {
+        Run::First => "Changed in the running gateway",
+        Run::Later | Run::Afresh => "Your earlier edit is now in force",
+    };
+    let edits = edits.map(|edit| format!("{label}: {}", clean_line(&edit.to_string())));
     let policy = reload.outcome.policy_changed.then(|| "A new policy is in force.".to_owned());
     edits.chain(policy).collect()
 }

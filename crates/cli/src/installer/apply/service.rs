@@ -31,13 +31,15 @@ pub(super) async fn start(plan: &Plan<'_>, config: &Config) -> Result<Option<Rel
     systemctl("start", CERTIFICATES_UNIT)?;
     // A new list may have other signers, which a running gateway would refuse.
     let may_reload = plan.peering.is_some() || plan.run == Run::Later;
-    if may_reload
-        && let Ok(mut gateway) = connect(config).await
-        && let Some(reload) = Box::pin(reload(&mut gateway)).await?
-    {
-        return Ok(Some(reload));
+    let reload = if may_reload && let Ok(mut gateway) = connect(config).await {
+        Some(Box::pin(reload(&mut gateway)).await?)
+    } else {
+        None
+    };
+    if !reload.as_ref().is_some_and(|reload| reload.outcome.accepted) {
+        systemctl("restart", GATEWAY_UNIT)?;
     }
-    systemctl("restart", GATEWAY_UNIT).map(|()| None)
+    Ok(reload)
 }
 
 pub(super) async fn connect(config: &Config) -> Result<AdminConnection, Failure> {
@@ -49,14 +51,12 @@ pub(super) async fn connect(config: &Config) -> Result<AdminConnection, Failure>
     Box::pin(AdminArgs::default().connect_to(&Address::Unix(socket.clone()))).await
 }
 
-/// Makes the gateway apply its file. Returns `None` if that needs a restart.
-pub(super) async fn reload(gateway: &mut AdminConnection) -> Result<Option<Reload>, Failure> {
+/// Asks the gateway to apply its file. If that needs a restart, the outcome is not accepted.
+pub(super) async fn reload(gateway: &mut AdminConnection) -> Result<Reload, Failure> {
     let before = gateway.report().await?;
     let query = ReloadQuery { dry_run: false, force: false, end_disputes: false, by: who() };
     let reason = match gateway.ask(&Target::of(&before.core), &query, RELOAD_TIMEOUT).await? {
-        Ok(outcome) if outcome.problems.is_empty() => {
-            return Ok(outcome.accepted.then_some(Reload { before, outcome }));
-        }
+        Ok(outcome) if outcome.problems.is_empty() => return Ok(Reload { before, outcome }),
         // The gateway's user may be unable to read a file that root can read. It would not start again.
         Ok(outcome) => outcome.problems.join("; "),
         Err(reason) => reason,

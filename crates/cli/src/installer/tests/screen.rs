@@ -1,5 +1,8 @@
 //! Tests the length and the order of what a run prints.
 
+use antiphon_admin::ReloadOutcome;
+use antiphon_gateway::config;
+
 use super::{next_steps::running, *};
 
 /// Returns the screen of a run, while the region `uninstalled` has no gateways.
@@ -46,4 +49,21 @@ async fn warning_of_an_early_step_comes_last() {
 
     let (_, last) = text.rsplit_once("\n\n").unwrap();
     assert!(last.starts_with("the CA has autosigned (warning)"), "{text}");
+}
+
+#[tokio::test]
+async fn change_of_the_running_gateway_is_an_edit_only_if_there_was_a_file() {
+    let machine = Machine::new("");
+    for label in ["Changed in the running gateway", "Your earlier edit is now in force"] {
+        let plan = machine.plan(JOIN).await.unwrap();
+        let written = apply::write(&plan).unwrap();
+        let mut running = running(plan.peering.as_ref().unwrap(), "");
+        let changes = config::changes("audit.file = \"a.jsonl\"", "").unwrap();
+        let outcome = ReloadOutcome { changes, ..ReloadOutcome::default() };
+        running.reload = Some(apply::Reload { before: running.report.clone(), outcome });
+
+        let text = report::result(&plan, &written.config, Some(&running), Notes::default());
+
+        assert!(text.contains(&format!("{label}: audit.file: \"a.jsonl\" -> (not set)")), "{text}");
+    }
 }
