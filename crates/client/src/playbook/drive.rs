@@ -2,8 +2,8 @@
 //! machine, and executes the actions that this returns. Each event is written to the journal first.
 
 mod error;
-mod follow;
-mod rollout;
+mod followed_action;
+mod task;
 mod watcher;
 
 use std::collections::VecDeque;
@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 pub use error::DriveError;
 pub use watcher::{Question, Watcher};
 
-use self::rollout::{FollowedAction, JournaledStarts};
+use self::followed_action::{FollowedAction, JournaledStarts};
 use super::check::data;
 use super::collective::by_collective;
 use super::local;
