@@ -81,7 +81,7 @@ use results::Unsaved;
 pub(crate) use results::{Acting, NodeResult};
 pub(crate) use scope::{Coverage, Gap, Scope};
 pub(crate) use selection::{FabricMarks, Selection};
-pub(crate) use starts::{Acceptance, Start};
+pub(crate) use starts::{Acceptance, AcceptedRun, Start};
 pub use state::NodeCounts;
 pub(crate) use state::{Reason, State};
 pub(crate) use successor::Successor;

@@ -6,21 +6,34 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | [`work`] | the two kinds of work, their limits, and their outputs |
-//! | [`watch`] | follows one Puppet run, with the rule in [`crate::puppet_run`]. Pure |
+//! | [`work`], [`watch`] | the interface for each kind of work |
+//! | [`puppet`], [`shell`] | the kinds of work. Pure |
 //! | [`window`] | decides which node starts next, and when to poll which. Pure |
 //! | [`driver`] | sends the window's requests, and passes it the replies |
 
 mod driver;
+mod puppet;
 mod result;
+mod settings;
+mod shell;
 mod watch;
 mod window;
 mod work;
 
 pub(crate) use driver::{Driver, End, Requests, Step};
-pub(crate) use result::{NOTE, RESULT, ResultKind, WorkResult, missing_logs_warning};
-pub(crate) use window::{Change, EarlierStart, Settings, StopAt, Tally, Window};
-pub(crate) use work::{FollowedWork, RunLimits, avoid_splay};
+pub(crate) use result::{NodeResults, RESULT, ResultKind, WorkResult};
+pub(crate) use settings::{RunLimits, Settings, StopAt};
+pub(crate) use window::{Change, EarlierStart, Tally, Window};
+pub(crate) use work::FollowedWork;
+
+/// Returns the work of an action, if it can be followed.
+pub(crate) fn followed_work(agent: &str, action: &str) -> Option<&'static dyn FollowedWork> {
+    match (agent, action) {
+        ("puppet", "runonce") => Some(&puppet::PuppetRun),
+        ("shell", "run") => Some(&shell::run::ShellRun),
+        _ => None,
+    }
+}
 
 #[cfg(test)]
 mod tests;

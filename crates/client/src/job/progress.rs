@@ -103,7 +103,7 @@ impl Progress {
             Record::Started { start, nodes: Names(nodes) } => {
                 for node in nodes {
                     if matches!(self.state(node), Some(State::Silent | State::Running)) {
-                        self.starts.insert(node.clone(), *start);
+                        self.starts.insert(node.clone(), start.clone());
                     }
                 }
             }

@@ -20,18 +20,25 @@ use super::record::{Names, Record};
 use super::{Acting, Job, JobError, NodeResult, Progress, State};
 
 /// The start of the work on a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Start {
     /// The time of the request on the client's clock, in milliseconds since 1970.
     pub(crate) sent_ms: u64,
-    /// `None` until the node has accepted a Puppet run.
+    /// `None` until the node has accepted work that continues in the background.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) acceptance: Option<Acceptance>,
 }
 
+/// The facts by which polls find the work that a node has accepted.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Acceptance {
+    PuppetRun(AcceptedRun),
+}
+
 /// The facts by which the Puppet run that a node has accepted is recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Acceptance {
+pub(crate) struct AcceptedRun {
     /// The time of the reply on the node's clock, in seconds since 1970.
     pub(crate) initiated_at: u64,
     /// The longest time for which Puppet may sleep before the run.
@@ -52,9 +59,11 @@ impl Start {
 pub(super) fn records(starts: &BTreeMap<Identity, Start>) -> impl Iterator<Item = Record> {
     let mut by_start = BTreeMap::<_, Vec<_>>::new();
     for (node, start) in starts {
-        by_start.entry(*start).or_default().push(node.clone());
+        by_start.entry(start).or_default().push(node.clone());
     }
-    by_start.into_iter().map(|(start, nodes)| Record::Started { start, nodes: Names(nodes) })
+    by_start
+        .into_iter()
+        .map(|(start, nodes)| Record::Started { start: start.clone(), nodes: Names(nodes) })
 }
 
 impl Progress {
@@ -76,7 +85,9 @@ impl Job {
         self.current.extend(self.progress.starts.keys().cloned());
         let starts = self.progress.starts.iter();
         starts
-            .filter_map(|(node, start)| Some((node.clone(), *start, self.progress.state(node)?)))
+            .filter_map(|(node, start)| {
+                Some((node.clone(), start.clone(), self.progress.state(node)?))
+            })
             .collect()
     }
 
@@ -97,7 +108,7 @@ impl Job {
     pub(crate) fn set_running(&mut self, node: &Identity, acceptance: Acceptance) {
         let Some(start) = self.progress.starts.get_mut(node) else { return };
         start.acceptance = Some(acceptance);
-        self.unsaved.starts.insert(node.clone(), *start);
+        self.unsaved.starts.insert(node.clone(), start.clone());
         self.note(node.clone(), State::Running.into());
     }
 

@@ -8,7 +8,7 @@ use antiphon_playbook::{Condition, Playbook, Problem, Request, Step, Values, Wor
 use serde_json::{Map, Value};
 
 use crate::ddl::{Action, AgentDdl, InputError, find, load};
-use crate::rollout::FollowedWork;
+use crate::rollout::followed_work;
 
 /// The names that have a value only while a playbook runs.
 const LATER: [&str; 3] = ["region", "failed", "error"];
@@ -100,7 +100,7 @@ fn check_action(
 ) -> Result<(), String> {
     let Request::Action { agent, action, inputs, follow } = request else { return Ok(()) };
     let described = ddl.action(action).map_err(|error| error.to_string())?;
-    let action = &match FollowedWork::of(agent, action) {
+    let action = &match followed_work(agent, action) {
         _ if !follow => described.clone(),
         Some(work) => work.with_result_outputs(described.clone()),
         None => return Err("follow works only with puppet.runonce and shell.run".to_owned()),

@@ -30,7 +30,7 @@ use crate::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
 use crate::ddl::find;
 use crate::request::{Ask, new_request_id};
 use crate::results::RpcReply;
-use crate::rollout::FollowedWork;
+use crate::rollout::followed_work;
 use crate::tasks;
 
 /// The interval at which the driver checks for a stop request from another process.
@@ -192,7 +192,7 @@ impl Driver {
                 let ddl = find(agent, &client.config.libraries).map_err(|error| error.to_string());
                 let secret = asked.to_send().secret_inputs(&asked.request);
                 let checked = ddl.and_then(|ddl| Ok((data(&ddl, action, inputs, &secret)?, ddl)));
-                match (checked, FollowedWork::of(agent, action).filter(|_| *follow)) {
+                match (checked, followed_work(agent, action).filter(|_| *follow)) {
                     (Ok((inputs, ddl)), Some(work)) => {
                         let followed = FollowedAction { ddl: &ddl, action, work, inputs };
                         Box::pin(self.follow_action(asked, followed, client, watcher)).await

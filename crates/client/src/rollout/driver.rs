@@ -12,7 +12,6 @@ use tokio::time::{Instant, sleep_until};
 use super::result::ResultKind;
 use super::watch::Poll;
 use super::window::{Change, EarlierStart, Window};
-use super::work::FollowedWork;
 use crate::client::{Client, ExchangeError, Next, Sent, Targets};
 use crate::connection::{ConnectionError, ConnectionEvent};
 use crate::error::one_line;
@@ -134,8 +133,8 @@ impl<'a> Driver<'a> {
             return true;
         }
         let Some(until) = self.interrupted_until else { return self.window.is_over() };
-        let is_puppet = self.window.settings().work == FollowedWork::PuppetRun;
-        !is_puppet || self.window.tally().unacknowledged == 0 || self.now() >= until
+        let can_fetch_later = self.window.settings().work.runs_in_background();
+        !can_fetch_later || self.window.tally().unacknowledged == 0 || self.now() >= until
     }
 
     /// Returns true if an error has ended the rollout early.
@@ -174,7 +173,7 @@ impl<'a> Driver<'a> {
                 sent.kind = RequestKind::Discovery;
             }
             Some(Unanswered {
-                action: poll.map_or(self.requests.action, |poll| poll.action()),
+                action: poll.map_or(self.requests.action, |poll| poll.action),
                 sent,
                 nodes,
             })
@@ -245,7 +244,7 @@ impl<'a> Driver<'a> {
         let now = self.now();
         for (poll, nodes) in self.window.take_polls(now) {
             for (collective, nodes) in self.by_collective(nodes) {
-                let sent = self.send(Some(poll), collective, &nodes, now, client).await;
+                let sent = self.send(Some(poll.clone()), collective, &nodes, now, client).await;
                 // Runs continue while the broker or a signing service is away, so that is a lost poll.
                 let Err(error) = sent else { continue };
                 let what_happened = format!("could not be sent: {}", one_line(&error));
@@ -269,8 +268,8 @@ impl<'a> Driver<'a> {
     ) -> Result<(), ExchangeError> {
         client.last_sent = None;
         let agent = &Agent::try_from(self.requests.agent)?;
-        let (action, inputs) = match poll {
-            Some(poll) => (poll.action(), poll.inputs()),
+        let (action, inputs) = match &poll {
+            Some(poll) => (poll.action, poll.inputs.clone()),
             None => (self.requests.action, Value::Object(self.window.settings().inputs.clone())),
         };
         let message = json!({"agent": agent, "action": action, "data": inputs}).to_string();

@@ -6,9 +6,7 @@ use std::time::SystemTime;
 use antiphon_wire::Identity;
 use serde_json::{Map, Value};
 
-use crate::puppet_run::without_node;
 use crate::results::{RpcReply, Status};
-use crate::text::some_nodes;
 
 /// The output with the kind of result.
 pub(crate) const RESULT: &str = "result";
@@ -19,6 +17,9 @@ pub(crate) const NOTE: &str = "note";
 
 /// The status of an action that has failed.
 const ABORTED: Status = Status(1);
+
+/// The results of a rollout, each with its node.
+pub(crate) type NodeResults<'a> = [(&'a Identity, Cow<'a, WorkResult>)];
 
 /// The result of the work on one node.
 #[derive(Clone, Debug, PartialEq)]
@@ -96,24 +97,6 @@ impl WorkResult {
         Self::new(ResultKind::Disabled, message)
     }
 
-    /// Judges the reply to `shell run`, whose status is 0 whenever the command could be started.
-    pub(super) fn of_shell_command(reply: &RpcReply) -> Self {
-        let output = |name: &str| reply.data.get(name).unwrap_or(&Value::Null);
-        let failure = if !reply.status.is_ok() {
-            Some(without_node(reply.reason(), &reply.sender))
-        } else if *output("success") == false {
-            Some("the command timed out".to_owned())
-        } else {
-            match output("exitcode").as_i64() {
-                Some(0) => None,
-                Some(code) => Some(format!("exit code {code}")),
-                None => Some("the command was killed".to_owned()),
-            }
-        };
-        let kind = if failure.is_some() { ResultKind::Failed } else { ResultKind::Succeeded };
-        Self { kind, message: failure.unwrap_or_default(), outputs: reply.data.clone() }
-    }
-
     /// Returns the remark on a result, such as `unconfirmed`. It may be empty.
     pub(crate) fn note(&self) -> &str {
         self.outputs.get(NOTE).and_then(Value::as_str).unwrap_or_default()
@@ -154,19 +137,4 @@ impl WorkResult {
             time,
         }
     }
-}
-
-/// Returns one warning for all nodes that count as done by their counters alone, if there are any.
-pub(crate) fn missing_logs_warning<'a>(
-    results: impl Iterator<Item = (&'a Identity, Cow<'a, WorkResult>)>,
-) -> Option<String> {
-    const NAMED: usize = 3;
-    let unconfirmed =
-        results.filter(|(_, result)| result.kind.is_done() && result.is_unconfirmed());
-    let nodes = some_nodes(unconfirmed.map(|(node, _)| node.as_str()), NAMED);
-    (!nodes.is_empty()).then(|| {
-        format!(
-            "success is unconfirmed on {nodes}: the agent returned no log, so Puppet may have applied a cached catalog after a compile error. With --strict, such runs do not count as done"
-        )
-    })
 }

@@ -9,9 +9,13 @@ use std::time::{Duration, SystemTime};
 use antiphon_wire::Identity;
 use serde_json::{Value, json};
 
+use super::puppet::PuppetRun;
+use super::puppet::watch::PuppetPoll;
+use super::shell::run::ShellRun;
 use super::watch::Poll;
+use super::work::StartOutcome;
 use super::*;
-use crate::job::{Acceptance, Start};
+use crate::job::{Acceptance, AcceptedRun, Start};
 use crate::results::{RpcReply, Status};
 use crate::rpc::Batches;
 
@@ -19,7 +23,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 fn settings(slots: Option<usize>) -> Settings {
     Settings {
-        work: FollowedWork::PuppetRun,
+        work: &PuppetRun,
         inputs: json!({"force": true}).as_object().unwrap().clone(),
         batches: slots.map(|size| Batches { size, pause: SECOND }),
         stop_at: None,
@@ -49,7 +53,7 @@ fn reply(node: &Identity, status: u8, message: &str, data: &Value) -> RpcReply {
 fn run(
     window: &mut Window,
     mut now: Duration,
-    mut answer: impl FnMut(&Identity, Option<Poll>, Duration) -> Option<RpcReply>,
+    mut answer: impl FnMut(&Identity, Option<PuppetPoll>, Duration) -> Option<RpcReply>,
 ) -> Duration {
     while !window.is_over() {
         assert!(now < 100_000 * SECOND, "{window:?}");
@@ -61,7 +65,7 @@ fn run(
         }
         for (poll, nodes) in window.take_polls(now) {
             for node in &nodes {
-                answer(node, Some(poll), now)
+                answer(node, Some(puppet_poll(&poll)), now)
                     .inspect(|it| window.on_poll_reply(node, it, now, now));
             }
         }
@@ -70,14 +74,20 @@ fn run(
     now
 }
 
+fn puppet_poll(poll: &Poll) -> PuppetPoll {
+    let all = [PuppetPoll::Status, PuppetPoll::SummaryWithLog, PuppetPoll::Summary];
+    all.into_iter().find(|it| it.poll() == *poll).unwrap()
+}
+
 fn only_result(window: &Window) -> WorkResult {
     window.results().next().unwrap().1.into_owned()
 }
 
 /// Returns the replies of a node whose clean run began at second 1,000 of its clock, and took ten seconds.
-fn clean_run(node: &Identity, poll: Option<Poll>) -> RpcReply {
+fn clean_run(node: &Identity, poll: Option<PuppetPoll>) -> RpcReply {
     let time = json!({"total": 10, "catalog_application": 1});
-    let logs = if poll == Some(Poll::SummaryWithLog) { json!([{"time": 1010}]) } else { json!({}) };
+    let logs =
+        if poll == Some(PuppetPoll::SummaryWithLog) { json!([{"time": 1010}]) } else { json!({}) };
     let data = json!({
         "initiated_at": 1000, "applying": false, "enabled": true, "lastrun": 1010,
         "summary": {"time": time}, "logs": logs,
@@ -93,9 +103,13 @@ fn agent_that_cannot_return_the_log_is_judged_by_its_counters() {
             let mut window = Window::new(settings, vec![name("a")]);
 
             run(&mut window, Duration::ZERO, |node, poll, _| match poll {
-                Some(Poll::SummaryWithLog) if is_silent => None,
-                Some(Poll::SummaryWithLog) => Some(reply(node, 5, "undefined method", &json!({}))),
-                None | Some(Poll::Status | Poll::Summary) => Some(clean_run(node, poll)),
+                Some(PuppetPoll::SummaryWithLog) if is_silent => None,
+                Some(PuppetPoll::SummaryWithLog) => {
+                    Some(reply(node, 5, "undefined method", &json!({})))
+                }
+                None | Some(PuppetPoll::Status | PuppetPoll::Summary) => {
+                    Some(clean_run(node, poll))
+                }
             });
 
             let result = only_result(&window);
@@ -110,7 +124,7 @@ fn outage_during_the_request_for_the_log_does_not_cost_the_log() {
     let mut outage = None;
 
     run(&mut window, Duration::ZERO, |node, poll, now| {
-        if poll == Some(Poll::SummaryWithLog) {
+        if poll == Some(PuppetPoll::SummaryWithLog) {
             outage.get_or_insert(now..now + 600 * SECOND);
         }
         (!outage.as_ref().is_some_and(|it| it.contains(&now))).then(|| clean_run(node, poll))
@@ -126,7 +140,7 @@ fn refused_polls_give_an_unknown_result_with_the_reason() {
         let mut window = Window::new(settings(None), vec![name("a")]);
 
         run(&mut window, Duration::ZERO, |node, poll, _| {
-            let is_refused = poll.is_some_and(|poll| poll.action() == refused);
+            let is_refused = poll.is_some_and(|poll| poll.poll().action == refused);
             Some(if is_refused {
                 reply(node, 1, "denied", &json!({}))
             } else {
@@ -179,7 +193,11 @@ fn unanswered_node_of_an_earlier_command_keeps_its_slot_until_its_limit() {
 fn result_that_is_fetched_long_after_the_limit_counts_and_names_a_later_run() {
     for (initiated_at, expected) in [(995, ""), (500, "from a later run")] {
         let mut window = Window::new(settings(None), Vec::new());
-        let acceptance = Some(Acceptance { initiated_at, splay_seconds: 0, has_appeared: false });
+        let acceptance = Some(Acceptance::PuppetRun(AcceptedRun {
+            initiated_at,
+            splay_seconds: 0,
+            has_appeared: false,
+        }));
         let start = Start { sent_ms: 0, acceptance };
         window.resume(EarlierStart { node: name("a"), start, is_silent: true }, 9000 * SECOND);
         let mut is_first = true;
@@ -202,7 +220,9 @@ fn shell_command_succeeds_only_with_exit_code_zero() {
         (0, json!({"success": true, "exitcode": null}), "the command was killed"),
         (1, json!({}), "denied"),
     ] {
-        let result = WorkResult::of_shell_command(&reply(&name("a"), status, "denied", &data));
+        let outcome =
+            ShellRun.read_start_reply(&reply(&name("a"), status, "denied", &data), &settings(None));
+        let StartOutcome::Ended(result) = outcome else { panic!("{outcome:?}") };
         assert_eq!((result.kind.is_done(), result.message.as_str()), (message.is_empty(), message));
     }
 }
@@ -210,7 +230,11 @@ fn shell_command_succeeds_only_with_exit_code_zero() {
 /// Returns the result that a later command gets for a node that has accepted a run at second 500.
 fn fetch(has_appeared: bool, data: &Value) -> WorkResult {
     let mut window = Window::new(settings(None), Vec::new());
-    let acceptance = Some(Acceptance { initiated_at: 500, splay_seconds: 0, has_appeared });
+    let acceptance = Some(Acceptance::PuppetRun(AcceptedRun {
+        initiated_at: 500,
+        splay_seconds: 0,
+        has_appeared,
+    }));
     let start = Start { sent_ms: 0, acceptance };
     window.resume(EarlierStart { node: name("a"), start, is_silent: false }, 9000 * SECOND);
     run(&mut window, 9000 * SECOND, |node, _, _| Some(reply(node, 0, "OK", data)));
@@ -219,7 +243,7 @@ fn fetch(has_appeared: bool, data: &Value) -> WorkResult {
 
 #[test]
 fn later_noop_run_does_not_make_up_for_the_requested_one() {
-    let mut data = Value::Object(clean_run(&name("a"), Some(Poll::SummaryWithLog)).data);
+    let mut data = Value::Object(clean_run(&name("a"), Some(PuppetPoll::SummaryWithLog)).data);
     data["summary"]["events"] = json!({"noop": 1});
     assert_eq!(fetch(true, &data).kind, ResultKind::Unknown);
 }
@@ -252,8 +276,8 @@ fn node_cannot_extend_its_time_limit_without_end() {
 
 #[test]
 fn shell_command_keeps_its_slot_beyond_a_short_timeout() {
-    let limits = RunLimits::of_shell_command(&Default::default(), 180 * SECOND);
-    let settings = Settings { work: FollowedWork::ShellCommand, limits, ..settings(Some(1)) };
+    let limits = ShellRun.limits(RunLimits::default(), &Default::default(), 180 * SECOND);
+    let settings = Settings { work: &ShellRun, limits, ..settings(Some(1)) };
     let mut window = Window::new(settings, vec![name("a"), name("b")]);
     let mut starts = Vec::new();
 
@@ -267,7 +291,7 @@ fn shell_command_keeps_its_slot_beyond_a_short_timeout() {
 
 #[test]
 fn second_machine_with_the_same_name_is_not_hidden() {
-    for work in [FollowedWork::PuppetRun, FollowedWork::ShellCommand] {
+    for work in [&PuppetRun as &dyn FollowedWork, &ShellRun] {
         let (node, mut window) =
             (name("a"), Window::new(Settings { work, ..settings(None) }, vec![name("a")]));
         let exit = |code: u8| reply(&node, 0, "OK", &json!({"initiated_at": 1, "exitcode": code}));

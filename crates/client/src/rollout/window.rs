@@ -22,15 +22,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use antiphon_wire::Identity;
-use serde_json::{Map, Value};
 
 pub(crate) use self::node::Tally;
 use self::node::{Node, Phase};
 use super::result::{ResultKind, WorkResult};
-use super::watch::{Poll, Watch};
-use super::work::{FollowedWork, RunLimits, requested_splay_seconds};
+use super::settings::{Settings, StopAt};
+use super::watch::Poll;
 use crate::job::{Acceptance, Start};
-use crate::rpc::Batches;
 
 /// The shortest time between two rounds of polls.
 const ROUND: Duration = Duration::from_millis(200);
@@ -38,30 +36,6 @@ const ROUND: Duration = Duration::from_millis(200);
 const ROUND_POLLS_MAX: usize = 20;
 /// The message of a node that has not replied to the request itself.
 const NO_REPLY: &str = "no reply to the request";
-
-/// The settings of one command.
-#[derive(Clone, Debug)]
-pub(crate) struct Settings {
-    pub(crate) work: FollowedWork,
-    /// The inputs of the action.
-    pub(crate) inputs: Map<String, Value>,
-    /// The number of slots, and the pause before a free one is used again. `None` starts all nodes at once.
-    pub(crate) batches: Option<Batches>,
-    pub(crate) stop_at: Option<StopAt>,
-    /// The time to wait for the reply to each request.
-    pub(crate) reply_timeout: Duration,
-    pub(crate) limits: RunLimits,
-    /// True if a Puppet run without a log counts as unknown.
-    pub(crate) is_strict: bool,
-}
-
-/// The number of failures beyond which no node starts.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct StopAt {
-    pub(crate) allowed: usize,
-    /// The failures of earlier commands, apart from the nodes that the window follows again.
-    pub(crate) earlier: usize,
-}
 
 /// A node that an earlier command has started, and whose result is not known.
 #[derive(Clone, Debug)]
@@ -128,19 +102,18 @@ impl Window {
         let EarlierStart { node: name, start, is_silent } = earlier;
         // The clock may have been set back since.
         let sent_at = Duration::from_millis(start.sent_ms).min(now);
-        let node = match start.acceptance {
-            Some(acceptance) => {
-                let watch = Watch::new(sent_at, acceptance);
+        let node = match start.acceptance.and_then(|it| self.settings.work.watch(sent_at, it)) {
+            Some(watch) => {
                 let unknown = watch.result(ResultKind::Unknown, "not fetched yet");
                 Node {
-                    holds_slot: now < watch.deadline(self.settings.limits.end),
+                    holds_slot: now < watch.deadline(&self.settings),
                     result: is_silent.then_some(unknown),
                     is_unchecked: true,
                     timer: Some(now),
                     ..Node::new(Phase::Followed { watch, polled_at: None })
                 }
             }
-            // Without `initiated_at`, no poll could tell this run from the one before it.
+            // Without the node's reply, no poll could tell this work from any other.
             None => Node {
                 holds_slot: true,
                 result: Some(WorkResult::new(ResultKind::Unknown, NO_REPLY)),
@@ -151,7 +124,7 @@ impl Window {
         self.insert(name, node);
     }
 
-    pub(super) fn settings(&self) -> &Settings {
+    pub(crate) fn settings(&self) -> &Settings {
         &self.settings
     }
 
@@ -267,8 +240,8 @@ impl Window {
     }
 
     /// Returns the polls to send now, and notes that they were sent.
-    pub(super) fn take_polls(&mut self, now: Duration) -> BTreeMap<Poll, Vec<Identity>> {
-        let mut polls = BTreeMap::<_, Vec<_>>::new();
+    pub(super) fn take_polls(&mut self, now: Duration) -> Vec<(Poll, Vec<Identity>)> {
+        let mut polls: Vec<(Poll, Vec<Identity>)> = Vec::new();
         if now < self.next_round || self.due.is_empty() {
             return polls;
         }
@@ -280,7 +253,11 @@ impl Window {
                 if let Phase::Followed { watch, polled_at } = &mut node.phase {
                     *polled_at = Some(now);
                     node.timer = Some(timeout);
-                    polls.entry(watch.next_poll()).or_default().push(name.clone());
+                    let poll = watch.next_poll();
+                    match polls.iter_mut().find(|(other, _)| *other == poll) {
+                        Some((_, nodes)) => nodes.push(name.clone()),
+                        None => polls.push((poll, vec![name.clone()])),
+                    }
                 }
             });
         }
@@ -332,13 +309,7 @@ impl Window {
 
     /// Returns the time until which a node may be at work, if it has not replied to the request.
     fn slot_deadline(&self, sent_at: Duration) -> Duration {
-        let Settings { work, limits, reply_timeout, inputs, .. } = &self.settings;
-        sent_at.saturating_add(match work {
-            FollowedWork::PuppetRun => {
-                limits.end.saturating_add(Duration::from_secs(requested_splay_seconds(inputs)))
-            }
-            FollowedWork::ShellCommand => limits.end.max(*reply_timeout),
-        })
+        sent_at.saturating_add(self.settings.work.time_limit(&self.settings))
     }
 
     fn is_stopped(&self) -> bool {

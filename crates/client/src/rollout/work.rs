@@ -1,116 +1,112 @@
-//! The actions whose work can be followed, with their time limits and their outputs.
+//! The interface behind which each kind of work has its own rules.
 
+use std::fmt::Debug;
 use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use super::result::{MESSAGE, NOTE, RESULT, ResultKind};
-use crate::ddl::{Action, Display, Output};
+use super::result::{MESSAGE, NodeResults, RESULT, ResultKind, WorkResult};
+use super::settings::{RunLimits, Settings};
+use super::watch::Watch;
+use crate::ddl::{Action, Output};
+use crate::job::Acceptance;
+use crate::results::RpcReply;
+use crate::show_if::Condition;
 
-/// The splay of Choria's agent, unless the node's configuration sets another.
-const SPLAY_DEFAULT_SECONDS: u64 = 30;
-/// The inputs of `runonce` with which a user decides about the splay.
-const SPLAY_INPUTS: [&str; 3] = ["force", "splay", "splaylimit"];
-
-/// The outputs that a result has for both kinds of work, each with its heading.
+/// The outputs that the results of all kinds of work have, each with its heading.
 const COMMON_OUTPUTS: [(&str, &str); 2] = [(RESULT, "Result"), (MESSAGE, "Message")];
-/// The further outputs of a Puppet run.
-const PUPPET_OUTPUTS: [(&str, &str); 9] = [
-    (NOTE, "Note"),
-    ("unconfirmed", "Unconfirmed"),
-    ("later_run", "From a Later Run"),
-    ("errors", "Errors"),
-    ("changed_resources", "Changed Resources"),
-    ("failed_resources", "Failed Resources"),
-    ("config_version", "Config Version"),
-    ("initiated_at", "Initiated At"),
-    ("lastrun", "Last Run"),
-];
 
-/// An action whose work can be followed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FollowedWork {
-    PuppetRun,
-    ShellCommand,
-}
+/// A kind of work that can be followed to its end: what to send, what the reply means, and how to show the
+/// results. If the work continues after the reply, a [`Watch`] decides what to poll next.
+pub(crate) trait FollowedWork: Debug + Sync {
+    /// Returns true if a node replies at once, so that polls fetch the result, even in a later command.
+    fn runs_in_background(&self) -> bool;
 
-/// The time limits of a Puppet run. Both begin with the request, and the splay is added to both.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RunLimits {
-    /// The time within which the run must appear.
-    pub(crate) start: Duration,
-    /// The time within which it must end.
-    pub(crate) end: Duration,
-}
+    /// Changes the inputs of a request that goes to only some nodes at a time.
+    fn adapt_to_batch(&self, _inputs: &mut Map<String, Value>) {}
 
-impl Default for RunLimits {
-    fn default() -> Self {
-        Self { start: Duration::from_secs(2 * 60), end: Duration::from_secs(30 * 60) }
-    }
-}
-
-impl FollowedWork {
-    pub(crate) fn of(agent: &str, action: &str) -> Option<Self> {
-        match (agent, action) {
-            ("puppet", "runonce") => Some(Self::PuppetRun),
-            ("shell", "run") => Some(Self::ShellCommand),
-            _ => None,
-        }
+    /// Returns the limits that apply, from those that the user has chosen.
+    fn limits(
+        &self,
+        chosen: RunLimits,
+        _inputs: &Map<String, Value>,
+        _agent_timeout: Duration,
+    ) -> RunLimits {
+        chosen
     }
 
+    /// Returns how long a node may be at work if it has not replied to the request.
+    fn time_limit(&self, settings: &Settings) -> Duration;
+
+    /// Reads the reply to the request that starts the work.
+    fn read_start_reply(&self, reply: &RpcReply, settings: &Settings) -> StartOutcome;
+
+    /// Returns the watch for work that was requested at `sent_at`, or `None` if polls cannot find it.
+    fn watch(&self, _sent_at: Duration, _acceptance: Acceptance) -> Option<Box<dyn Watch>> {
+        None
+    }
+
+    /// Returns the kinds of result besides those that all work can have.
+    fn result_kinds(&self) -> &'static [ResultKind];
+
+    /// Changes the description of the action, so that it has the outputs of the results.
+    fn describe_results(&self, _action: &mut Action) {}
+
+    /// Returns the columns of the table that shows the results by default. Without any, they are shown as
+    /// replies. `conditions` are those of `--show-if`.
+    fn columns(&self, _results: &NodeResults<'_>, _conditions: &[Condition]) -> Vec<&'static str> {
+        Vec::new()
+    }
+
+    /// Returns the warnings that follow the results.
+    fn warnings(&self, _results: &NodeResults<'_>, _settings: &Settings) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn notes_without_wait(&self) -> NotesWithoutWait;
+}
+
+/// The meaning of the reply to the request that starts the work.
+#[derive(Debug, PartialEq)]
+pub(crate) enum StartOutcome {
+    /// The work continues, and polls can find it.
+    Accepted(Acceptance),
+    /// The work may continue, but polls cannot find it, for this reason.
+    Untraceable(&'static str),
+    /// The node is busy with other work, and may get the request again.
+    Busy,
+    /// The work has not begun.
+    Refused(WorkResult),
+    Ended(WorkResult),
+}
+
+/// The notes for a user at a terminal who starts the work without `--wait`.
+pub(crate) struct NotesWithoutWait {
+    /// The note before a request with `--stop-at`.
+    pub(crate) with_stop_at: Option<&'static str>,
+    pub(crate) after_replies: Option<&'static str>,
+}
+
+impl dyn FollowedWork {
     /// Returns the values that the output [`RESULT`] can have.
-    pub(crate) fn results(self) -> Vec<&'static str> {
-        let done: &[_] = match self {
-            Self::PuppetRun => &[ResultKind::Changed, ResultKind::Unchanged, ResultKind::Pending],
-            Self::ShellCommand => &[ResultKind::Succeeded],
-        };
-        let others =
+    pub(crate) fn results(&self) -> Vec<&'static str> {
+        let common =
             [ResultKind::Failed, ResultKind::NotRun, ResultKind::Unknown, ResultKind::Running];
-        done.iter().copied().chain(others).map(ResultKind::word).collect()
+        self.result_kinds().iter().copied().chain(common).map(ResultKind::word).collect()
     }
 
     /// Returns the description of an action with the outputs of its results, instead of those of its replies.
-    pub(crate) fn with_result_outputs(self, mut action: Action) -> Action {
-        let further: &[_] = match self {
-            Self::PuppetRun => {
-                action.output.clear();
-                action.aggregate.clear();
-                action.display = Display::Always;
-                &PUPPET_OUTPUTS
-            }
-            Self::ShellCommand => &[],
-        };
-        for (name, heading) in COMMON_OUTPUTS.iter().chain(further) {
-            let output = Output { display_as: (*heading).to_owned(), default: None };
-            action.output.insert((*name).to_owned(), output);
-        }
+    pub(crate) fn with_result_outputs(&self, mut action: Action) -> Action {
+        self.describe_results(&mut action);
+        add_outputs(&mut action, &COMMON_OUTPUTS);
         action
     }
 }
 
-impl RunLimits {
-    /// Returns the limit of a shell command: its input `timeout`, or else the time that its agent allows.
-    pub(crate) fn of_shell_command(inputs: &Map<String, Value>, agent_timeout: Duration) -> Self {
-        let seconds =
-            inputs.get("timeout").and_then(Value::as_f64).filter(|seconds| *seconds > 0.0);
-        let end = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-        Self { end: end.unwrap_or(agent_timeout), ..Self::default() }
+/// Adds outputs to the description of an action. Each is a name and its heading.
+pub(super) fn add_outputs(action: &mut Action, outputs: &[(&str, &str)]) {
+    for (name, heading) in outputs {
+        let output = Output { display_as: (*heading).to_owned(), default: None };
+        action.output.insert((*name).to_owned(), output);
     }
-}
-
-/// Turns off the splay in the inputs of `runonce`, unless the user has decided about it. A batch protects the
-/// Puppet Server already, and a node would hold its slot while it sleeps.
-pub(crate) fn avoid_splay(inputs: &mut Map<String, Value>) {
-    if !SPLAY_INPUTS.iter().any(|name| inputs.contains_key(*name)) {
-        inputs.insert("force".to_owned(), true.into());
-    }
-}
-
-/// Returns the longest splay that the inputs of `runonce` lead to on a node with the default settings.
-pub(super) fn requested_splay_seconds(inputs: &Map<String, Value>) -> u64 {
-    let flag = |name: &str| inputs.get(name).and_then(Value::as_bool);
-    if flag("force") == Some(true) || flag("splay") == Some(false) {
-        return 0;
-    }
-    inputs.get("splaylimit").and_then(Value::as_u64).unwrap_or(SPLAY_DEFAULT_SECONDS)
 }

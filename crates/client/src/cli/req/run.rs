@@ -25,7 +25,6 @@ use crate::limit::Limit;
 use crate::options::Options;
 use crate::reach::{Audience, Guess};
 use crate::results::{Results, Stats};
-use crate::rollout::{FollowedWork, avoid_splay};
 use crate::rpc::{Call, Gathered, Recipients, send_only};
 
 /// The agent whose requests are not stored as jobs, unless they have a name.
@@ -130,9 +129,8 @@ impl ReqArgs {
             return Err(CommandError::Option { option: "--show-if", problem });
         }
         let mut data = action.inputs(&self.inputs)?;
-        let is_puppet_run = wait.is_some_and(|wait| wait.work == FollowedWork::PuppetRun);
-        if is_puppet_run && self.batch.batches().is_some() {
-            avoid_splay(&mut data);
+        if let Some(wait) = wait.filter(|_| self.batch.batches().is_some()) {
+            wait.work.adapt_to_batch(&mut data);
         }
         Ok(Plan { view, data, wait, action, wanted, limit: self.batch.limit()?, ddl })
     }

@@ -18,7 +18,7 @@ use crate::job::{Job, JobError, NodeResult, State};
 use crate::options::Options;
 use crate::rollout::{
     Change, Driver, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, StopAt,
-    Window,
+    Window, followed_work,
 };
 
 pub(super) const WAIT: &str = "--wait";
@@ -26,7 +26,7 @@ pub(super) const WAIT: &str = "--wait";
 /// The options of `--wait`, checked against the action.
 #[derive(Clone, Copy)]
 pub(super) struct Wait {
-    pub(super) work: FollowedWork,
+    pub(super) work: &'static dyn FollowedWork,
     limits: RunLimits,
 }
 
@@ -37,7 +37,7 @@ impl Wait {
             return Ok(None);
         }
         let ReqArgs { agent, action, .. } = request;
-        let Some(work) = FollowedWork::of(agent, action) else {
+        let Some(work) = followed_work(agent, action) else {
             let problem =
                 format!("works only with puppet runonce and shell run, not with {agent} {action}");
             return Err(CommandError::Option { option: WAIT, problem });
@@ -45,7 +45,7 @@ impl Wait {
         let given =
             [("--start-timeout", options.start_timeout), ("--run-timeout", options.run_timeout)];
         if let Some((option, _)) = given.into_iter().find(|(_, limit)| limit.is_some())
-            && work == FollowedWork::ShellCommand
+            && !work.runs_in_background()
         {
             let problem = "applies only to Puppet runs; to limit a command, give it the input timeout=SECONDS";
             return Err(CommandError::Option { option, problem: problem.to_owned() });
@@ -117,12 +117,7 @@ impl ReqArgs {
             batches: self.batch.batches(),
             stop_at,
             reply_timeout: self.reply_timeout(plan, client),
-            limits: match wait.work {
-                FollowedWork::PuppetRun => wait.limits,
-                FollowedWork::ShellCommand => {
-                    RunLimits::of_shell_command(&plan.data, plan.ddl.timeout())
-                }
-            },
+            limits: wait.work.limits(wait.limits, &plan.data, plan.ddl.timeout()),
             is_strict: client.is_strict,
         }
     }
@@ -142,7 +137,7 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobErro
     for (node, change) in changes {
         let (state, message) = match change {
             Change::Running(acceptance) => {
-                job.set_running(node, *acceptance);
+                job.set_running(node, acceptance.clone());
                 continue;
             }
             Change::Busy => (State::Missed, "another Puppet run was in progress".to_owned()),

@@ -7,7 +7,7 @@ use super::ReqArgs;
 use crate::cli::session::Session;
 use crate::console::Console;
 use crate::ddl::{Action, load};
-use crate::rollout::FollowedWork;
+use crate::rollout::followed_work;
 
 /// Warns of a damaged DDL of the site, which may be the reason why a request is refused.
 pub(super) fn after_refusal(request: &ReqArgs, libraries: &[PathBuf], console: &mut Console) {
@@ -38,19 +38,23 @@ pub(super) fn before_request(request: &ReqArgs, libraries: &[PathBuf], console: 
 /// Notes at a terminal that `--stop-at` will not stop a shell command that fails, because `--wait` is missing.
 pub(super) fn before_sending(request: &ReqArgs, session: &mut Session<'_>) {
     let has_stop_at = session.client.job_settings.as_ref().is_some_and(|job| job.stop_at.is_some());
-    let is_shell =
-        FollowedWork::of(&request.agent, &request.action) == Some(FollowedWork::ShellCommand);
-    if session.console.progress && has_stop_at && is_shell {
-        session.note("without --wait, --stop-at ignores the command's exit code");
+    let work = followed_work(&request.agent, &request.action);
+    if let Some(note) = work.and_then(|work| work.notes_without_wait().with_stop_at)
+        && session.console.progress
+        && has_stop_at
+    {
+        session.note(note);
     }
 }
 
-/// Notes at a terminal that the replies do not show how Puppet's runs end, because `--wait` is missing.
+/// Notes at a terminal that the replies do not show how the work ends, because `--wait` is missing.
 pub(super) fn after_replies(request: &ReqArgs, console: &mut Console) {
-    let is_puppet =
-        FollowedWork::of(&request.agent, &request.action) == Some(FollowedWork::PuppetRun);
-    if console.progress && is_puppet && request.reply_to.is_none() {
-        console.say("note: Puppet was only started. With --wait, you would see where it fails");
+    let work = followed_work(&request.agent, &request.action);
+    if let Some(note) = work.and_then(|work| work.notes_without_wait().after_replies)
+        && console.progress
+        && request.reply_to.is_none()
+    {
+        console.say(&format!("note: {note}"));
     }
 }
 

@@ -19,7 +19,7 @@ use crate::job::Start;
 use crate::playbook::collective::by_collective;
 use crate::rollout::{
     self, Change, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, Window,
-    WorkResult, missing_logs_warning,
+    WorkResult,
 };
 
 /// The time before the step's timeout at which the remaining nodes get their results. At the timeout itself,
@@ -30,7 +30,7 @@ const LAST_MOMENT: Duration = Duration::from_millis(300);
 pub(super) struct FollowedAction<'a> {
     pub(super) ddl: &'a AgentDdl,
     pub(super) action: &'a str,
-    pub(super) work: FollowedWork,
+    pub(super) work: &'static dyn FollowedWork,
     pub(super) inputs: Map<String, Value>,
 }
 
@@ -85,14 +85,14 @@ impl Driver {
         let (mut fresh, mut earlier, mut starts) = (Vec::new(), Vec::new(), BTreeMap::new());
         for node in collectives.keys() {
             let journaled = self.earlier_starts.of(asked.id, node);
-            let start = journaled.unwrap_or_else(Start::now);
-            starts.insert(node, start);
+            let start = journaled.clone().unwrap_or_else(Start::now);
+            starts.insert(node, start.clone());
             if journaled.is_some() {
                 earlier.push(EarlierStart { node: node.clone(), start, is_silent: false });
                 continue;
             }
             // A shell command cannot be found again, so its step decides about it with `after_crash`.
-            if followed.work == FollowedWork::PuppetRun {
+            if followed.work.runs_in_background() {
                 self.write_start(asked.id, node, start)?;
             }
             fresh.push(node.clone());
@@ -118,11 +118,11 @@ impl Driver {
             for (node, change) in &step.changes {
                 match change {
                     Change::Running(acceptance) => {
-                        let Some(&start) = starts.get(node) else { continue };
+                        let Some(start) = starts.get(node) else { continue };
                         self.write_start(
                             asked.id,
                             node,
-                            Start { acceptance: Some(*acceptance), ..start },
+                            Start { acceptance: Some(acceptance.clone()), ..*start },
                         )?;
                     }
                     Change::Result(result) if !result.kind.is_open() => {
@@ -134,7 +134,8 @@ impl Driver {
             }
         }
         let end = rollout.close(client).await;
-        if let Some(warning) = missing_logs_warning(end.window.results()) {
+        let results: Vec<_> = end.window.results().collect();
+        for warning in followed.work.warnings(&results, end.window.settings()) {
             self.warn(&format!("{}: {warning}", asked.step), watcher);
         }
         // The run is interrupted, so that `resume` can still fetch the missing results.
@@ -166,9 +167,10 @@ impl Driver {
 
 impl FollowedAction<'_> {
     fn settings(&self, step_timeout: Duration, client: &Client) -> Settings {
-        let reply_timeout = match self.work {
-            FollowedWork::PuppetRun => self.ddl.timeout() + client.config.discovery_timeout,
-            FollowedWork::ShellCommand => step_timeout,
+        let reply_timeout = if self.work.runs_in_background() {
+            self.ddl.timeout() + client.config.discovery_timeout
+        } else {
+            step_timeout
         };
         Settings {
             work: self.work,

@@ -49,7 +49,7 @@ pub(super) struct Fleet {
     pub(super) polls: Vec<Duration>,
     random: ChaCha8Rng,
     /// The requests by the time of their arrival.
-    requests: BTreeMap<Duration, Vec<(Identity, Option<Poll>)>>,
+    requests: BTreeMap<Duration, Vec<(Identity, Option<PuppetPoll>)>>,
 }
 
 impl Machine {
@@ -58,7 +58,12 @@ impl Machine {
     }
 
     /// Handles a request. Returns no reply during the node's silence.
-    fn answer(&mut self, node: &Identity, poll: Option<Poll>, now: Duration) -> Option<RpcReply> {
+    fn answer(
+        &mut self,
+        node: &Identity,
+        poll: Option<PuppetPoll>,
+        now: Duration,
+    ) -> Option<RpcReply> {
         let clock = |time: Duration| time.as_secs() + 1000 + self.clock_ahead;
         let ended = self.end_of_run().filter(|end| *end <= now);
         let last_run = clock(ended.unwrap_or(self.busy_until.min(now)));
@@ -69,10 +74,10 @@ impl Machine {
             None if self.is_disabled => return refuse("Puppet is disabled"),
             None if is_applying => return refuse("Puppet is currently applying a catalog"),
             None => json!({"initiated_at": clock(now)}),
-            Some(Poll::Status) => {
+            Some(PuppetPoll::Status) => {
                 json!({"applying": is_applying, "enabled": true, "lastrun": last_run})
             }
-            Some(Poll::SummaryWithLog | Poll::Summary) => {
+            Some(PuppetPoll::SummaryWithLog | PuppetPoll::Summary) => {
                 let time = json!({"total": self.run_time.as_secs(), "catalog_application": 1});
                 let resources = json!({"failed": u8::from(self.fails && ended.is_some())});
                 let summary = json!({"time": time, "resources": resources});
@@ -130,12 +135,13 @@ impl Fleet {
             let start =
                 Start { sent_ms: self.now.as_millis().try_into().unwrap(), acceptance: None };
             for node in &nodes {
-                self.job.insert(node.clone(), Stored::Open { start, is_silent: true });
+                self.job
+                    .insert(node.clone(), Stored::Open { start: start.clone(), is_silent: true });
             }
             window.on_sent(&nodes, self.now);
             nodes.into_iter().for_each(|node| self.send(node, None));
             for (poll, nodes) in window.take_polls(self.now) {
-                nodes.into_iter().for_each(|node| self.send(node, Some(poll)));
+                nodes.into_iter().for_each(|node| self.send(node, Some(puppet_poll(&poll))));
             }
             self.now += STEP;
             for (node, poll, reply) in self.deliver() {
@@ -171,14 +177,14 @@ impl Fleet {
         let settings = Settings { stop_at, ..settings(Some(slots)) };
         let mut window = Window::new(settings, waiting.cloned().collect());
         for (node, stored) in &self.job {
-            if let &Stored::Open { start, is_silent } = stored {
+            if let Stored::Open { start, is_silent } = stored.clone() {
                 window.resume(EarlierStart { node: node.clone(), start, is_silent }, self.now);
             }
         }
         window
     }
 
-    fn send(&mut self, node: Identity, poll: Option<Poll>) {
+    fn send(&mut self, node: Identity, poll: Option<PuppetPoll>) {
         if poll.is_some() {
             self.polls.push(self.now);
         }
@@ -188,7 +194,7 @@ impl Fleet {
     }
 
     /// Lets the nodes handle the requests that arrive now, and returns the replies that are not lost.
-    fn deliver(&mut self) -> Vec<(Identity, Option<Poll>, RpcReply)> {
+    fn deliver(&mut self) -> Vec<(Identity, Option<PuppetPoll>, RpcReply)> {
         let now = self.now;
         let mut replies = Vec::new();
         for (node, poll) in self.requests.remove(&now).unwrap_or_default() {

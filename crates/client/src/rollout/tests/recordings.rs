@@ -14,7 +14,7 @@ fn replay(situation: &Value, states: &[&Value]) -> WorkResult {
     let mut window = Window::new(settings, vec![name("web1.example.net")]);
     let mut polls = 0_usize;
     run(&mut window, Duration::ZERO, |node, poll, _| {
-        polls += usize::from(poll == Some(Poll::Status));
+        polls += usize::from(poll == Some(PuppetPoll::Status));
         let state = states[polls.saturating_sub(1).min(states.len() - 1)];
         let runonce = &situation["runonce"];
         Some(match poll {
@@ -22,8 +22,8 @@ fn replay(situation: &Value, states: &[&Value]) -> WorkResult {
                 let status = u8::try_from(runonce["statuscode"].as_u64().unwrap()).unwrap();
                 reply(node, status, runonce["statusmsg"].as_str().unwrap_or("OK"), &runonce["data"])
             }
-            Some(Poll::Status) => reply(node, 0, "OK", state),
-            Some(Poll::SummaryWithLog | Poll::Summary) => {
+            Some(PuppetPoll::Status) => reply(node, 0, "OK", state),
+            Some(PuppetPoll::SummaryWithLog | PuppetPoll::Summary) => {
                 let summary =
                     state.get("last_run_summary").unwrap_or(&situation["last_run_summary"]);
                 reply(node, 0, "OK", summary)

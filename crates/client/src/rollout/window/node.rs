@@ -31,7 +31,7 @@ pub(super) enum Phase {
     Unanswered { sent_at: Duration },
     /// The node has accepted the request. The timer is the timeout of the poll that was sent at `polled_at`,
     /// or else makes the next poll due.
-    Followed { watch: Watch, polled_at: Option<Duration> },
+    Followed { watch: Box<dyn Watch>, polled_at: Option<Duration> },
     /// The node has its final result, or was withdrawn without one.
     Over,
 }

@@ -7,17 +7,13 @@ use antiphon_wire::Identity;
 use super::node::{Node, Phase};
 use super::{Change, Settings, Window};
 use crate::job::Acceptance;
-use crate::puppet_run::{self, Refusal};
 use crate::results::RpcReply;
 use crate::rollout::result::{ResultKind, WorkResult};
 use crate::rollout::watch::{PollOutcome, Watch, pause_after};
-use crate::rollout::work::{FollowedWork, requested_splay_seconds};
+use crate::rollout::work::StartOutcome;
 
 /// The shortest pause before a busy node gets the request again.
 const BUSY_PAUSE_MIN: Duration = Duration::from_secs(5);
-/// Limit on the splay that a node reports, unless the request asks for more. Otherwise one node could keep
-/// the command from ever ending.
-const SPLAY_SECONDS_MAX: u64 = 3600;
 
 impl Window {
     /// Handles the reply to the request itself, which may come after its timeout.
@@ -33,20 +29,27 @@ impl Window {
             return;
         };
         let sent_at = *sent_at;
-        if self.settings.work == FollowedWork::ShellCommand {
-            return self.finish(name, WorkResult::of_shell_command(reply), now);
+        match self.settings.work.read_start_reply(reply, &self.settings) {
+            StartOutcome::Accepted(acceptance) => self.on_accepted(name, acceptance, sent_at, now),
+            StartOutcome::Untraceable(reason) => self.on_unanswered(name, sent_at, reason),
+            StartOutcome::Busy => self.on_busy(name, now),
+            StartOutcome::Refused(result) => self.on_refused(name, result, now),
+            StartOutcome::Ended(result) => self.finish(name, result, now),
         }
-        if !reply.status.is_ok() {
-            return self.on_refusal(name, Refusal::read(reply), now);
-        }
-        let Some(initiated_at) = puppet_run::initiated_at(&reply.data) else {
-            return self.on_unanswered(name, sent_at, "the agent does not report initiated_at");
-        };
-        let requested = requested_splay_seconds(&self.settings.inputs);
-        let reported = puppet_run::splay_seconds(&reply.data);
-        let splay_seconds = reported.unwrap_or(requested).min(requested.max(SPLAY_SECONDS_MAX));
-        let watch =
-            Watch::new(sent_at, Acceptance { initiated_at, splay_seconds, has_appeared: false });
+    }
+
+    fn on_accepted(
+        &mut self,
+        name: &Identity,
+        acceptance: Acceptance,
+        sent_at: Duration,
+        now: Duration,
+    ) {
+        let watch = self
+            .settings
+            .work
+            .watch(sent_at, acceptance)
+            .expect("work can follow what it has accepted");
         self.changes.push((name.clone(), Change::Running(watch.acceptance())));
         let timer = Some(watch.next_poll_at(now, &self.settings));
         let followed = Node::new(Phase::Followed { watch, polled_at: None });
@@ -60,16 +63,16 @@ impl Window {
         reply: &RpcReply,
         sent_at: Duration,
     ) {
-        match self.settings.work {
-            FollowedWork::PuppetRun => {
+        match self.settings.work.read_start_reply(reply, &self.settings) {
+            StartOutcome::Ended(result) if result.kind.is_done() => {}
+            StartOutcome::Ended(result) => self.set_result(name, result),
+            // Polls could not tell the two machines apart.
+            StartOutcome::Accepted(_)
+            | StartOutcome::Untraceable(_)
+            | StartOutcome::Busy
+            | StartOutcome::Refused(_) => {
                 self.queue.retain(|queued| queued != name);
                 self.on_unanswered(name, sent_at, "several machines have replied with this name");
-            }
-            FollowedWork::ShellCommand => {
-                let result = WorkResult::of_shell_command(reply);
-                if !result.kind.is_done() {
-                    self.set_result(name, result);
-                }
             }
         }
     }
@@ -110,26 +113,24 @@ impl Window {
         self.set_result(name, WorkResult::new(ResultKind::Unknown, message));
     }
 
-    fn on_refusal(&mut self, name: &Identity, refusal: Refusal, now: Duration) {
-        // The node has done no work, so its slot needs no pause.
-        self.update(name, |node| node.holds_slot = false);
+    fn on_busy(&mut self, name: &Identity, now: Duration) {
         let busy_since = self.nodes.get(name).and_then(|node| node.busy_since).unwrap_or(now);
         let limit = self.settings.limits.end;
         let busy_for = now.saturating_sub(busy_since);
-        let result = match refusal {
-            Refusal::Busy if busy_for < limit => {
-                let pause = pause_after(busy_for).max(BUSY_PAUSE_MIN).min(limit - busy_for);
-                let waiting = Node { busy_since: Some(busy_since), ..Node::new(Phase::Waiting) };
-                self.update(name, |node| *node = Node { timer: Some(now + pause), ..waiting });
-                return self.changes.push((name.clone(), Change::Busy));
-            }
-            Refusal::Busy => {
-                let limit = humantime::format_duration(limit);
-                WorkResult::new(ResultKind::NotRun, format!("busy with another run for {limit}"))
-            }
-            Refusal::Disabled(lock) => WorkResult::disabled(&lock),
-            Refusal::Other(reason) => WorkResult::new(ResultKind::NotRun, reason),
-        };
+        if busy_for >= limit {
+            let message =
+                format!("busy with another run for {}", humantime::format_duration(limit));
+            return self.on_refused(name, WorkResult::new(ResultKind::NotRun, message), now);
+        }
+        let pause = pause_after(busy_for).max(BUSY_PAUSE_MIN).min(limit - busy_for);
+        let waiting = Node { busy_since: Some(busy_since), ..Node::new(Phase::Waiting) };
+        self.update(name, |node| *node = Node { timer: Some(now + pause), ..waiting });
+        self.changes.push((name.clone(), Change::Busy));
+    }
+
+    fn on_refused(&mut self, name: &Identity, result: WorkResult, now: Duration) {
+        // The node has done no work, so its slot needs no pause.
+        self.update(name, |node| node.holds_slot = false);
         self.finish(name, result, now);
     }
 
@@ -139,7 +140,7 @@ impl Window {
         name: &Identity,
         sent_at: Duration,
         now: Duration,
-        conclude: impl FnOnce(&mut Watch, &Settings) -> PollOutcome,
+        conclude: impl FnOnce(&mut dyn Watch, &Settings) -> PollOutcome,
     ) {
         let Some(Node { phase: Phase::Followed { watch, polled_at }, result, .. }) =
             self.nodes.get_mut(name)
@@ -150,14 +151,14 @@ impl Window {
             return;
         }
         let before = watch.acceptance();
-        let outcome = conclude(watch, &self.settings);
+        let outcome = conclude(watch.as_mut(), &self.settings);
         let next_poll_at = watch.next_poll_at(now, &self.settings);
         let is_news = result.is_some() || watch.acceptance() != before;
         let news = is_news.then(|| (name.clone(), Change::Running(watch.acceptance())));
         match outcome {
             PollOutcome::Ended(result) => self.finish(name, result, now),
-            // Summaries go first, because each frees a slot.
-            PollOutcome::NeedsSummary => {
+            // These polls go first, because each frees a slot.
+            PollOutcome::PollAgain => {
                 self.update(name, |node| node.timer = None);
                 self.due.push_front(name.clone());
             }

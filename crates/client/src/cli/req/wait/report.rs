@@ -14,9 +14,8 @@ use crate::cli::session::Session;
 use crate::cli::view::View;
 use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
-use crate::rollout::{End, FollowedWork, NOTE, RESULT, WorkResult, missing_logs_warning};
+use crate::rollout::{End, FollowedWork, NodeResults, WorkResult};
 use crate::rpc::Gathered;
-use crate::show_if::{self, Match};
 
 impl ReqArgs {
     /// Prints the results, and returns the verdict on the nodes.
@@ -42,14 +41,15 @@ impl ReqArgs {
         stats.start = started;
         stats.request_time = started.elapsed().unwrap_or_default();
         stats.discover_time = found.duration;
-        let view = &self.view_of_results(plan, &results, session.client)?;
+        let settings = end.window.settings();
+        let view = &self.view_of_results(plan, settings.work, &results, session.client)?;
         let is_empty = results.is_empty() && absent.is_empty();
         let mut verdict = Verdict::Good;
         if !is_empty || view.is_grouped || self.format.is_document() {
             let report = Report { action: &plan.action, view, gathered: &gathered, found, absent };
             verdict = self.print(report, session).await?;
         }
-        if let Some(warning) = missing_logs_warning(end.window.results()) {
+        for warning in settings.work.warnings(&results, settings) {
             session.console.warn(&warning);
         }
 
@@ -67,7 +67,7 @@ impl ReqArgs {
     /// Returns each result as a reply. The statistics count a node without a known result as silent.
     fn as_replies(
         &self,
-        results: &[(&Identity, Cow<'_, WorkResult>)],
+        results: &NodeResults<'_>,
         absent: &[Identity],
         client: &Client,
     ) -> Gathered {
@@ -88,25 +88,19 @@ impl ReqArgs {
         gathered
     }
 
-    /// Returns the view for the results. A Puppet run gets the table unless the user has chosen another
-    /// format, and that has a column for notes only if there are any.
+    /// Returns the view for the results. Work that has a table gets it, unless the user has chosen another format.
     fn view_of_results(
         &self,
         plan: &Plan,
-        results: &[(&Identity, Cow<'_, WorkResult>)],
+        work: &dyn FollowedWork,
+        results: &NodeResults<'_>,
         client: &Client,
     ) -> Result<View, CommandError> {
         let mut options = client.options.clone();
-        let is_puppet = plan.wait.is_some_and(|wait| wait.work == FollowedWork::PuppetRun);
         let has_other_format = self.is_terse() || self.verbose || self.display.is_some();
-        if is_puppet && (options.group || !has_other_format) && options.group_by.is_empty() {
-            let has_notes = results.iter().any(|(_, result)| {
-                let is_selected =
-                    || show_if::test(&plan.view.conditions, &result.data()) == Match::Yes;
-                result.kind.is_done() && !result.note().is_empty() && is_selected()
-            });
-            let columns = [RESULT].into_iter().chain(has_notes.then_some(NOTE));
-            options.group_by = columns.map(str::to_owned).collect();
+        if (options.group || !has_other_format) && options.group_by.is_empty() {
+            let columns = work.columns(results, &plan.view.conditions);
+            options.group_by = columns.into_iter().map(str::to_owned).collect();
         }
         View::of_action(&options, self.format, &self.agent, &plan.action)
     }

@@ -1,0 +1,4 @@
+//! Commands that Choria's `shell` agent runs.
+
+mod exit;
+pub(super) mod run;

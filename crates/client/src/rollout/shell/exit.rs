@@ -1,0 +1,26 @@
+//! Turns the end of a command into a result. Pure.
+
+use serde_json::{Map, Value};
+
+use crate::rollout::result::{ResultKind, WorkResult};
+
+/// The way in which a command has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Exit {
+    Code(i64),
+    /// The agent has ended the command after its `timeout`.
+    TimedOut,
+    /// The agent reports no exit code.
+    Killed,
+}
+
+/// Returns the result of a command. `outputs` has what the agent has reported, such as `stderr`.
+pub(super) fn judge(exit: Exit, outputs: Map<String, Value>) -> WorkResult {
+    let (kind, message) = match exit {
+        Exit::Code(0) => (ResultKind::Succeeded, String::new()),
+        Exit::Code(code) => (ResultKind::Failed, format!("exit code {code}")),
+        Exit::TimedOut => (ResultKind::Failed, "the command timed out".to_owned()),
+        Exit::Killed => (ResultKind::Failed, "the command was killed".to_owned()),
+    };
+    WorkResult { outputs, ..WorkResult::new(kind, message) }
+}
