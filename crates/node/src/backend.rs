@@ -3,6 +3,7 @@
 
 pub(crate) mod apt;
 pub(crate) mod dnf;
+mod failure;
 pub(crate) mod job;
 pub(crate) mod jobs;
 pub(crate) mod packages;
@@ -47,9 +48,9 @@ pub(crate) enum ProgramError {
     /// The program would misinterpret the argument.
     #[error("{program} would misinterpret the package name {argument:?}")]
     Refused { program: String, argument: String },
-    /// The program returned an error.
+    /// The program returned an error. `output` is the end of what it has printed.
     #[error("{program} failed with exit code {code}: {reason}")]
-    Failed { program: String, code: i32, reason: String },
+    Failed { program: String, code: i32, reason: String, output: String },
     /// The program could not be started as a job.
     #[error("cannot start {program}")]
     Job { program: String, source: JobError },
@@ -64,9 +65,12 @@ impl Output {
         if self.code == 0 {
             return Ok(self);
         }
-        let spoken = if self.stderr.trim().is_empty() { &self.stdout } else { &self.stderr };
-        let reason = spoken.trim().lines().last().unwrap_or("no reason given").to_owned();
-        Err(ProgramError::Failed { program: program.to_owned(), code: self.code, reason })
+        Err(ProgramError::Failed {
+            program: program.to_owned(),
+            code: self.code,
+            reason: self.reason(),
+            output: self.end(),
+        })
     }
 }
 
@@ -100,8 +104,8 @@ impl Programs {
         self.find(program).ok_or_else(|| ProgramError::Missing { program: program.to_owned() })
     }
 
-    /// Returns the variables for programs: the same search path, the C locale, and no questions to
-    /// a user.
+    /// Returns the variables for programs: the same search path, the C locale, because their output is
+    /// parsed, and no questions to a user.
     pub(crate) fn environment(&self) -> Vec<(OsString, OsString)> {
         let path = ("PATH".into(), self.0.clone());
         let fixed = [

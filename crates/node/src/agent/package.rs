@@ -25,7 +25,7 @@ pub(super) async fn run(call: &Call, packages: &Packages, node: &Node) -> Answer
         "install" => change(call, packages, node, Change::Install(version)).await,
         "update" => change(call, packages, node, Change::Update).await,
         "uninstall" => change(call, packages, node, Change::Uninstall).await,
-        "checkupdates" => check_updates(packages).await.map_err(Failure::from),
+        "checkupdates" => check_updates(packages).await.map_err(|error| failure(&error, json!({}))),
         _ => return super::unknown_action(call),
     };
     outcome(result, packages.is_simulated())
@@ -59,8 +59,16 @@ async fn change(
     let state = status(packages, &package.name).await;
     match changed {
         Ok(()) => Ok(state?),
-        Err(error) => Err(Failure::new(with_sources(&error), state.unwrap_or_default())),
+        Err(error) => Err(failure(&error, state.unwrap_or_else(|_| json!({})))),
     }
+}
+
+/// Adds the end of a failed package manager's output to the outputs of the action.
+fn failure(error: &ProgramError, mut data: Value) -> Failure {
+    if let (ProgramError::Failed { output, .. }, Some(outputs)) = (error, data.as_object_mut()) {
+        outputs.insert("output".to_owned(), output.as_str().into());
+    }
+    Failure::new(with_sources(error), data)
 }
 
 fn unfinished(package: &Package, reason: &str) -> Failure {

@@ -81,7 +81,12 @@ impl Services {
                 let Some(running) = services.get_mut(name) else {
                     let reason = format!("Unit {name}.service not found.");
                     let program = SYSTEMCTL.to_owned();
-                    return Err(ProgramError::Failed { program, code: 5, reason });
+                    return Err(ProgramError::Failed {
+                        program,
+                        code: 5,
+                        reason,
+                        output: String::new(),
+                    });
                 };
                 *running = verb != Verb::Stop;
                 Ok(())

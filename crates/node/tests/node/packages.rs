@@ -53,6 +53,34 @@ async fn packages_are_managed_with_apt() {
     machine.node.stop().await;
 }
 
+/// The output of apt 3.0 for a package whose dependency is missing.
+const UNMET_DEPENDENCY: &str = r"
+echo 'The following packages have unmet dependencies:
+ shop : Depends: libshop (>= 2) but it is not installable'
+echo 'E: Unable to correct problems, you have held broken packages.
+E: The following information from --solver 3.0 may provide additional context:
+   Unable to satisfy dependencies. Reached two conflicting decisions:
+   1. shop:amd64=1.0 is selected for install
+   2. shop:amd64 Depends libshop (>= 2)
+      but none of the choices are installable:
+      [no choices]' >&2
+exit 100";
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failed_change_returns_its_error_and_the_end_of_the_output() {
+    let programs = [("dpkg-query", "exit 1"), ("apt-get", UNMET_DEPENDENCY)];
+    let mut machine = Machine::start(REAL, &programs).await;
+
+    let reply = machine.call("package", "install", json!({"package": "shop"})).await;
+
+    let message = reply["statusmsg"].as_str().unwrap();
+    assert!(message.starts_with("apt-get failed with exit code 100: E: Unable to"), "{message}");
+    assert!(message.contains("shop:amd64 Depends libshop (>= 2) but none of"), "{message}");
+    let output = reply["data"]["output"].as_str().unwrap();
+    assert!(output.contains("but it is not installable\nE: Unable to"), "{output}");
+    machine.node.stop().await;
+}
+
 /// A script that imitates apt-get. It logs its arguments, and ends when a file `gate` exists.
 const SLOW_APT_GET: &str = r#"
 here=${0%/*}
