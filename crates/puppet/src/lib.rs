@@ -1,7 +1,8 @@
-//! Puppet's tasks, for clients and nodes.
+//! Puppet's tasks and logs, for clients and nodes.
 //!
 //! - [`Task`]: its name, inputs and files. [`Inputs`] are checked against Puppet's [`Type`]s.
 //! - [`Modules`]: the tasks of a module path. [`Server`]: the tasks of a Puppet Server.
+//! - [`LogLine`]: a line in the log of a run.
 //!
 //! Sources: `puppetlabs/puppet-specifications` `tasks/README.md`, `puppetlabs/puppet`
 //! `lib/puppet/module/task.rb`, `puppetlabs/puppetserver` `master_core.clj`.
@@ -10,6 +11,7 @@ mod digest;
 mod failure;
 mod file;
 mod input;
+mod log;
 mod metadata;
 mod modules;
 mod name;
@@ -25,6 +27,7 @@ pub use digest::Sha256;
 pub use failure::{failure_reason, is_failure};
 pub use file::{FileUri, TaskFile};
 pub use input::{InputError, Inputs, Noop, redact};
+pub use log::{LogLine, ResourceChange, ResourceLines, resource_lines};
 pub use metadata::{Implementation, Metadata, Parameter};
 pub use modules::{ModuleError, Modules};
 pub use name::{NameError, TaskName};

@@ -1,15 +1,20 @@
-//! The errors in the log of Puppet's last run, from `last_run_report.yaml`.
+//! The lines that a node returns from the log of Puppet's last run, in `last_run_report.yaml`.
 //!
 //! A run that cannot fetch its catalog applies the cached one, and its counters look like those of
-//! a success. Only the log shows the error. But the log's other lines may contain the differences
-//! between files, and thus passwords, so their text never leaves this module.
+//! a success. Only the log shows the error. But the log may also contain the differences between
+//! files, and thus passwords. So only these lines leave the node:
+//!
+//! - the errors, and the last lines of the output of each failed exec;
+//! - the line that reveals a cached catalog;
+//! - one line for each resource that has changed or would change, with a fixed text instead of its values.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _};
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
+use antiphon_puppet::{LogLine, resource_lines};
 use antiphon_text::printable::clean;
 use serde_json::{Value, json};
 
@@ -21,16 +26,16 @@ const READ_BYTES_MAX: u64 = 8 << 20;
 /// The limit for the number of errors. Beyond it, those in the middle are left out, because Puppet
 /// logs the failures of a whole run at its beginning or at its end.
 const ERRORS_MAX: usize = 100;
-/// The limit for the message of an error, and for its source. The rest is cut off.
+/// The limit for the number of changed resources. Those beyond it, by name, are left out, which a client
+/// notices by the counters.
+const CHANGES_MAX: usize = 200;
+/// The limit for the message of a line, and for its source. The rest is cut off.
 const TEXT_BYTES_MAX: usize = 1000;
-/// Puppet's levels for errors (`lib/puppet/util/log.rb`).
-const ERROR_LEVELS: [&str; 4] = ["err", "alert", "emerg", "crit"];
 
-/// The errors of a run, and the end of its log.
+/// The selected lines of a run's log, and its end.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunLog {
-    /// The distinct errors, in their order.
-    errors: Vec<LogLine>,
+    selected: Vec<SelectedLine>,
     /// The number of all lines.
     lines: usize,
     /// The time of the last line in seconds since 1970, or `None` if the log is empty.
@@ -38,9 +43,9 @@ pub(crate) struct RunLog {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct LogLine {
+struct SelectedLine {
     time: u64,
-    level: &'static str,
+    level: String,
     source: String,
     message: String,
 }
@@ -62,47 +67,82 @@ impl RunLog {
         })
     }
 
-    /// Selects the errors from lines in the format of a report. Returns `None` if a line lacks its
-    /// level or time, because a log without one of its errors could pass for that of a success.
+    /// Selects from lines in the format of a report. Returns `None` if a line lacks its level or
+    /// time, because a log without one of its errors could pass for that of a success.
     pub(super) fn of(lines: &[Value]) -> Option<Self> {
-        let mut log = Self { lines: lines.len(), ..Self::default() };
-        let mut seen = BTreeSet::new();
+        let (mut log, mut times) = (Vec::new(), Vec::new());
         for line in lines {
             let text = |key: &str| line.get(key).and_then(Value::as_str);
-            let (level, time) = (text("level")?, unix_seconds(text("time")?)?);
-            log.ended_at = Some(time);
-            let Some(level) = ERROR_LEVELS.into_iter().find(|error| *error == level) else {
-                continue;
-            };
-            let source = shortened(text("source").unwrap_or_default());
-            let message = shortened(text("message").unwrap_or("(the message is not text)"));
-            if seen.insert((source.clone(), message.clone())) {
-                log.errors.push(LogLine { time, level, source, message });
-            }
+            times.push(unix_seconds(text("time")?)?);
+            log.push(LogLine {
+                level: text("level")?,
+                source: text("source").unwrap_or_default(),
+                message: text("message").unwrap_or("(the message is not text)"),
+            });
         }
-        let excess = log.errors.len().saturating_sub(ERRORS_MAX);
-        if excess > 0 {
-            log.errors.drain(ERRORS_MAX / 2..ERRORS_MAX / 2 + excess);
-        }
-        Some(log)
+        let selected = select(&log).into_iter().filter_map(|(position, message)| {
+            let LogLine { level, source, .. } = log.get(position)?;
+            Some(SelectedLine {
+                time: *times.get(position)?,
+                level: shortened(level),
+                source: shortened(source),
+                message: shortened(message),
+            })
+        });
+        Some(Self {
+            selected: selected.collect(),
+            lines: log.len(),
+            ended_at: times.last().copied(),
+        })
     }
 
-    /// Returns the errors in the format of Choria's agent. A notice with the time of the log's last
+    /// Returns the lines in the format of Choria's agent. A notice with the time of the log's last
     /// line follows them, so that a client can tell which run the log belongs to.
     pub(crate) fn to_reply(&self) -> Value {
-        let end = self.ended_at.map(|time| LogLine {
+        let end = self.ended_at.map(|time| SelectedLine {
             time,
-            level: "notice",
+            level: "notice".to_owned(),
             source: "Puppet".to_owned(),
             message: format!(
-                "End of the log. Only errors are shown: {} of {} lines",
-                self.errors.len(),
+                "End of the log. Only errors and changes are shown: {} of {} lines",
+                self.selected.len(),
                 self.lines
             ),
         });
-        let entry = |LogLine { time, level, source, message }: &LogLine| json!({ "time_utc": time, "time": time, "level": level, "source": source, "msg": message });
-        self.errors.iter().chain(&end).map(entry).collect()
+        let entry = |SelectedLine { time, level, source, message }: &SelectedLine| json!({ "time_utc": time, "time": time, "level": level, "source": source, "msg": message });
+        self.selected.iter().chain(&end).map(entry).collect()
     }
+}
+
+/// Returns the message for each line that may leave the node, by its position.
+fn select<'a>(log: &[LogLine<'a>]) -> BTreeMap<usize, &'a str> {
+    let mut seen = BTreeSet::new();
+    let lines = log.iter().enumerate();
+    let errors =
+        lines.clone().filter(|(_, it)| it.is_error() && seen.insert((it.source, it.message)));
+    let mut errors: Vec<_> = errors.collect();
+    let excess = errors.len().saturating_sub(ERRORS_MAX);
+    if excess > 0 {
+        errors.drain(ERRORS_MAX / 2..ERRORS_MAX / 2 + excess);
+    }
+    let cached = lines.clone().find(|(_, line)| line.is_cached_catalog());
+    let whole = errors.into_iter().chain(cached).map(|(position, line)| (position, line.message));
+    let mut selected: BTreeMap<_, _> = whole.collect();
+
+    let resources = resource_lines(log);
+    for resource in resources.values() {
+        if resource.failure.is_some_and(|failure| selected.contains_key(&failure)) {
+            let output = resource.output.iter();
+            selected.extend(output.filter_map(|at| Some((*at, log.get(*at)?.message))));
+        }
+    }
+    let changes = resources.values().filter_map(|resource| resource.change);
+    // A source that is cut would name another resource.
+    let is_whole = |at: usize| log.get(at).is_some_and(|line| line.source.len() <= TEXT_BYTES_MAX);
+    for (change, position) in changes.filter(|(_, at)| is_whole(*at)).take(CHANGES_MAX) {
+        selected.entry(position).or_insert(change.message());
+    }
+    selected
 }
 
 /// Returns the entry `logs` of a report. It ends at the next key that is not indented.
@@ -142,10 +182,18 @@ fn unix_seconds(text: &str) -> Option<u64> {
     if sign == "+" { local.checked_sub(offset) } else { local.checked_add(offset) }
 }
 
+/// Cuts a long text. One with several lines keeps its end too, because Puppet quotes a journal or the
+/// output of a program, where the cause comes last.
 fn shortened(text: &str) -> String {
     let text = clean(text.strip_suffix('\n').unwrap_or(text));
-    let (kept, rest) = text.split_at(text.floor_char_boundary(TEXT_BYTES_MAX));
-    if rest.is_empty() { kept.to_owned() } else { format!("{kept}…") }
+    if text.len() <= TEXT_BYTES_MAX {
+        return text.into_owned();
+    }
+    let start_bytes = text.find('\n').map_or(TEXT_BYTES_MAX, |at| (at + 1).min(TEXT_BYTES_MAX));
+    let (start, _) = text.split_at(text.floor_char_boundary(start_bytes));
+    let (_, end) =
+        text.split_at(text.ceil_char_boundary(text.len() + start_bytes - TEXT_BYTES_MAX));
+    format!("{start}…{end}")
 }
 
 #[cfg(test)]
@@ -172,7 +220,8 @@ logs:
   source: "/Stage[main]/Main/Exec[m]/returns"
   time: '2027-01-03T17:21:18.575499306+05:30'
 - level: notice
-  message: |
+  message: |2
+
     -password=old
 
     - level: err
@@ -210,6 +259,39 @@ metrics: [ this part is never parsed
     }
 
     #[test]
+    fn log_has_the_names_of_changes_and_the_output_of_failed_execs_but_no_values() {
+        let line = |level: &str, source: &str, message: &str| {
+            let source = format!("/Stage[main]/Web/{source}");
+            json!({"level": level, "source": source, "message": message, "time": "2027-01-03T11:51:19Z"})
+        };
+        let mut lines = vec![
+            line("err", "File[/a]/content", "\n--- /a\n+++ /b\n@@ -1 +1 @@\n+secret"),
+            line("notice", "File[/a]/content", "current_value 'secret', should be 'b' (noop)"),
+            line("notice", "Service[a]", "Would have triggered 'refresh' from 1 event"),
+            line("notice", "Exec[good]/returns", "secret"),
+            line("notice", "Exec[good]/returns", "executed successfully"),
+        ];
+        lines.extend(
+            ["secret", "1", "2", "", "3"].map(|it| line("notice", "Exec[bad]/returns", it)),
+        );
+        lines.push(line("err", "Exec[bad]/returns", "returned 1"));
+
+        let log = RunLog::of(&lines).unwrap();
+
+        let shown = log.selected.iter().map(|line| format!("{}: {}", line.source, line.message));
+        let expected = [
+            "File[/a]/content: would change (noop)",
+            "Service[a]: Would have triggered 'refresh'",
+            "Exec[good]/returns: changed",
+            "Exec[bad]/returns: 1",
+            "Exec[bad]/returns: 2",
+            "Exec[bad]/returns: 3",
+            "Exec[bad]/returns: returned 1",
+        ];
+        assert_eq!(Vec::from_iter(shown), expected.map(|line| format!("/Stage[main]/Web/{line}")));
+    }
+
+    #[test]
     fn log_is_empty_without_a_report_or_without_lines() {
         let folder = tempfile::tempdir().unwrap();
         assert_eq!(RunLog::read(&folder.path().join("missing")).unwrap().to_reply(), json!([]));
@@ -236,11 +318,20 @@ metrics: [ this part is never parsed
 
         let log = RunLog::of(&repeated.chain(long).collect::<Vec<_>>()).unwrap();
 
-        let number = |at: usize| log.errors[at].message.split(' ').next().unwrap();
+        let number = |at: usize| log.selected[at].message.split(' ').next().unwrap();
         assert_eq!([1, 49, 50, 99].map(number), ["0", "48", "450", "499"]);
-        assert_eq!(log.errors.len(), ERRORS_MAX);
+        assert_eq!(log.selected.len(), ERRORS_MAX);
         assert!(
-            log.errors.iter().all(|line| line.message.len() <= TEXT_BYTES_MAX + '…'.len_utf8())
+            log.selected.iter().all(|line| line.message.len() <= TEXT_BYTES_MAX + '…'.len_utf8())
+        );
+    }
+
+    #[test]
+    fn long_error_keeps_its_first_line_and_the_end_of_its_journal() {
+        let error = shortened(&format!("start failed\n{}port in use\n", "starting\n".repeat(500)));
+        assert!(
+            error.starts_with("start failed\n…") && error.ends_with("\nport in use"),
+            "{error}"
         );
     }
 
