@@ -25,6 +25,9 @@ use jobs::JobError;
 /// into a message.
 pub(crate) const OUTPUT_BYTES_MAX: usize = 128 << 10;
 
+/// The locale that has English messages and UTF-8, and needs no files to be generated.
+pub(crate) const UTF8_LOCALE: &str = "C.UTF-8";
+
 /// The result of a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Output {

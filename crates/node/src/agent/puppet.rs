@@ -10,13 +10,15 @@ use tracing::warn;
 
 use super::{Failure, outcome};
 use crate::backend::puppet::{Located, Puppet, PuppetError, PuppetState, RunLog, Summary};
+use crate::clock::Clock;
 use crate::config::PuppetSplay;
 use crate::node::Node;
 use crate::rpc::{Answer, Call};
 
 /// Runs an action.
 pub(super) async fn run(call: &Call, puppet: &Arc<Puppet>, node: &Node) -> Answer {
-    let now = node.clock.unix_seconds();
+    let clock = node.clock.clone();
+    let now = clock.unix_seconds();
     let result = match call.action.as_str() {
         // This starts a process, which must happen within the runtime.
         "runonce" => run_once(call, puppet, node).await.map_err(|error| {
@@ -25,7 +27,11 @@ pub(super) async fn run(call: &Call, puppet: &Arc<Puppet>, node: &Node) -> Answe
                 json!({ "summary": with_sources(&error), "initiated_at": 0 }),
             )
         }),
-        "status" => blocking(puppet, move |puppet| Ok(status(&puppet.state(now)?, now))).await,
+        // The clock is read again after the files, or a run that has just ended would seem to be in the future.
+        "status" => {
+            blocking(puppet, move |puppet| Ok(status(&puppet.state(now)?, clock.unix_seconds())))
+                .await
+        }
         "enable" => blocking(puppet, move |puppet| enable(puppet, now)).await,
         "disable" => {
             let reason = disable_reason(call, now);
@@ -35,7 +41,7 @@ pub(super) async fn run(call: &Call, puppet: &Arc<Puppet>, node: &Node) -> Answe
             let wants_log = call.data.get("logs").and_then(Value::as_bool) == Some(true);
             blocking(puppet, move |puppet| {
                 let log = if wants_log { readable_log(puppet, now) } else { RunLog::default() };
-                summary(puppet, &log, now)
+                summary(puppet, &log, &clock)
             })
             .await
         }
@@ -70,7 +76,12 @@ fn status(state: &PuppetState, now: u64) -> Value {
             format!("Currently {status}; the time of the last run is unknown: {fault}")
         }
         (0, None) => format!("Currently {status}; no run completed yet"),
-        _ => format!("Currently {status}; last completed run {} ago", in_words(since)),
+        _ if since < 0 => {
+            format!("Currently {status}; the last run is later than this node's clock")
+        }
+        _ => {
+            format!("Currently {status}; last completed run {} ago", in_words(since.unsigned_abs()))
+        }
     };
     json!({
         "applying": state.applying,
@@ -85,8 +96,9 @@ fn status(state: &PuppetState, now: u64) -> Value {
     })
 }
 
-fn since_last_run(last_run: u64, now: u64) -> u64 {
-    if last_run == 0 { 0 } else { now.saturating_sub(last_run) }
+/// Returns the seconds since a run. As with Choria's agent, they are negative if the clock was set back.
+fn since_last_run(last_run: u64, now: u64) -> i64 {
+    if last_run == 0 { 0 } else { now.cast_signed().saturating_sub(last_run.cast_signed()) }
 }
 
 fn in_words(seconds: u64) -> String {
@@ -195,7 +207,7 @@ fn server(text: &str) -> (&str, &str) {
     text.split_once(':').filter(|(_, port)| !port.contains(':')).unwrap_or((text, ""))
 }
 
-/// Returns the errors of the last run, or an empty log if they cannot be read. The counters are still
+/// Returns the log of the last run, or an empty one if it cannot be read. The counters are still
 /// useful then, and clients do not take an empty log as proof of a success.
 fn readable_log(puppet: &Located<'_>, now: u64) -> RunLog {
     puppet.log(now).unwrap_or_else(|error| {
@@ -205,12 +217,12 @@ fn readable_log(puppet: &Located<'_>, now: u64) -> RunLog {
 }
 
 /// Returns the statistics of the last run, or zeros if Puppet never ran.
-fn summary(puppet: &Located<'_>, log: &RunLog, now: u64) -> Result<Value, Failure> {
-    let summary = match puppet.summary(now) {
+fn summary(puppet: &Located<'_>, log: &RunLog, clock: &Clock) -> Result<Value, Failure> {
+    let summary = match puppet.summary(clock.unix_seconds()) {
         Err(PuppetError::NeverRan { .. }) => Summary::default(),
         summary => summary?,
     };
-    let since = since_last_run(summary.last_run(), now);
+    let since = since_last_run(summary.last_run(), clock.unix_seconds());
     Ok(json!({
         "out_of_sync_resources": summary.resources("out_of_sync"),
         "failed_resources": summary.resources("failed"),
@@ -262,5 +274,11 @@ mod tests {
         assert_eq!(status["disable_message"], "freeze");
         assert_eq!(status["since_lastrun"], 60);
         assert_eq!(status["message"], "Currently disabled; last completed run 1m ago");
+    }
+
+    #[test]
+    fn status_shows_that_the_clock_was_set_back() {
+        let state = PuppetState { last_run: 160, ..PuppetState::default() };
+        assert_eq!(status(&state, 100)["since_lastrun"], -60);
     }
 }

@@ -12,15 +12,16 @@ use std::process::Stdio;
 
 use serde::Deserialize;
 use serde_json::json;
+use tokio::process::Command;
 
 use antiphon_errors::with_sources;
 use antiphon_text::{Text, read_text};
 
-use super::{ProgramError, Programs};
+use super::{ProgramError, Programs, UTF8_LOCALE};
 
 pub(crate) use log::RunLog;
 pub(crate) use paths::Layout;
-use paths::{Locator, Paths, without_foreign_folders};
+use paths::{FOREIGN_VARIABLES, Locator, Paths};
 pub(crate) use simulated::SimulatedPuppet;
 pub(crate) use summary::Summary;
 
@@ -162,7 +163,7 @@ impl Located<'_> {
         }
     }
 
-    /// Returns the errors of the last run.
+    /// Returns the lines of the last run's log that may leave the node.
     pub(crate) fn log(&self, now: u64) -> Result<RunLog, PuppetError> {
         match self {
             Self::Machine(paths) => RunLog::read(&paths.report),
@@ -258,11 +259,23 @@ fn file_error(file: &Path, source: std::io::Error) -> PuppetError {
     PuppetError::File { file: file.display().to_string(), source }
 }
 
+/// Returns a command that runs Puppet, with its messages in English.
+fn puppet_command(programs: &Programs) -> Result<Command, ProgramError> {
+    let mut command = programs.command(PUPPET)?;
+    // In the locale C, Ruby takes all text for ASCII, and an exec fails if it prints anything else.
+    command.env("LC_ALL", UTF8_LOCALE).env_remove("LANGUAGE");
+    for name in FOREIGN_VARIABLES {
+        command.env_remove(name);
+    }
+    Ok(command)
+}
+
 /// Starts a run that continues even if the request or the node ends.
 fn run_once(programs: &Programs, arguments: &[String]) -> Result<(), PuppetError> {
-    let mut command = programs.command(PUPPET)?;
-    command.args(["agent", "--onetime", "--no-daemonize", "--color=false"]).args(arguments);
-    without_foreign_folders(&mut command);
+    let mut command = puppet_command(programs)?;
+    // `--verbose` overrides a `log_level` that would leave the log empty, and reveals a cached catalog.
+    command.args(["agent", "--onetime", "--no-daemonize", "--color=false", "--verbose"]);
+    command.args(arguments);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command
         .spawn()

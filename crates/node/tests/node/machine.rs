@@ -102,6 +102,21 @@ async fn puppet_is_disabled_enabled_and_run() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn puppet_runs_with_utf8_and_a_log_of_its_own_level() {
+    let puppet =
+        "echo \"$LC_ALL $*\" > \"${0%/*}/new\"\n/bin/mv \"${0%/*}/new\" \"${0%/*}/started\"";
+    let mut machine = Machine::start(REAL, &[("puppet", puppet)]).await;
+
+    machine.call("puppet", "runonce", json!({})).await;
+
+    let started = machine.server.file("programs/started");
+    harness::wait_for("a Puppet run", || started.exists()).await;
+    let started = std::fs::read_to_string(started).unwrap();
+    assert!(started.starts_with("C.UTF-8 agent") && started.contains(" --verbose"), "{started}");
+    machine.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_without_a_run_of_puppet_reports_zeros() {
     let mut machine = Machine::start(REAL, &[]).await;
     let answer = machine.call("puppet", "last_run_summary", json!({})).await;

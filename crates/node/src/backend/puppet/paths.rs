@@ -9,13 +9,13 @@ use rustix::process::{Pid, test_kill_process};
 use tokio::sync::OnceCell;
 use tracing::debug;
 
-use super::{PUPPET, Programs};
+use super::{PUPPET, Programs, puppet_command};
 
 /// The timeout for Puppet to report its folders. It is long, because Ruby starts slowly.
 const ASK_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Variables that systemd sets for the node. Puppet would use these folders as its own.
-const FOREIGN_VARIABLES: [&str; 5] = [
+pub(super) const FOREIGN_VARIABLES: [&str; 5] = [
     "RUNTIME_DIRECTORY",
     "STATE_DIRECTORY",
     "CACHE_DIRECTORY",
@@ -213,20 +213,12 @@ async fn ask(programs: &Programs) -> Result<Paths, ()> {
         "agent_catalog_run_lockfile",
         "resourcefile",
     ];
-    let mut command = programs.command(PUPPET).map_err(drop)?;
+    let mut command = puppet_command(programs).map_err(drop)?;
     command.args(["config", "print", "--section", "agent"]).args(SETTINGS);
-    without_foreign_folders(&mut command);
     let output = tokio::time::timeout(ASK_TIMEOUT, crate::backend::output(PUPPET, command)).await;
     let paths = output.ok().and_then(Result::ok).and_then(|output| Paths::parse(&output.stdout));
     debug!(?paths, "asked Puppet for its folders");
     paths.ok_or(())
-}
-
-/// Removes the variables with the node's own folders, which Puppet would otherwise use.
-pub(super) fn without_foreign_folders(command: &mut tokio::process::Command) {
-    for name in FOREIGN_VARIABLES {
-        command.env_remove(name);
-    }
 }
 
 #[cfg(test)]
