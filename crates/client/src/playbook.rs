@@ -32,7 +32,7 @@ pub(crate) use drive::since;
 pub use drive::{DriveError, Driver, Question, Taken, Watcher};
 pub use inputs::{OriginError, find_inputs};
 pub use page::page;
-pub use report::{Answered, Report, Requested, State, Told};
+pub use report::{Answered, FullReport, Report, Requested, State, Told};
 pub(crate) use store::Omitted;
 pub use store::{Begun, Folder, Journal, Lock, Store, StoreError, Way};
 pub use task::{check_tasks, has_tasks};

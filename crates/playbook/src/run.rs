@@ -12,11 +12,16 @@ mod asking;
 mod board;
 mod event;
 mod list;
+mod requests;
 mod rolling;
 mod secrets;
 mod setup;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use serde_json::Value;
 
@@ -53,6 +58,10 @@ pub struct Run {
     /// The nodes that failed, with the reason. Further steps skip them. At most all nodes of the
     /// run.
     failed: BTreeMap<Name, String>,
+    /// The nodes that were offline before any step had touched them. Further steps skip them.
+    missed: BTreeSet<Name>,
+    /// The nodes that a step may have changed, with the latest such step.
+    touched: BTreeMap<Name, Name>,
     /// The nodes that may have executed steps before a crash, with these steps.
     unknown: BTreeMap<Name, Vec<String>>,
     /// True if a rollout has continued without counting a node on which Puppet is disabled.
@@ -111,6 +120,8 @@ impl Run {
             stack: Vec::new(),
             active: None,
             failed: BTreeMap::new(),
+            missed: BTreeSet::new(),
+            touched: BTreeMap::new(),
             unknown: BTreeMap::new(),
             has_passed_over_disabled_nodes: false,
             last_id: 0,
@@ -184,6 +195,11 @@ impl Run {
     /// failures that `stop_at` allows, the playbook's author has not accepted that.
     pub fn has_passed_over_disabled_nodes(&self) -> bool {
         self.has_passed_over_disabled_nodes
+    }
+
+    /// Returns the nodes that have left the run unchanged, because they were offline at their first step.
+    pub fn missed(&self) -> &BTreeSet<Name> {
+        &self.missed
     }
 
     /// Returns the progress of each region in the current step.
@@ -353,8 +369,10 @@ impl Run {
         self.stopping.clone().filter(|_| self.phase == Phase::Main)
     }
 
+    /// Returns the nodes that are still in the run.
     fn alive(&self, nodes: &[Name]) -> Vec<Name> {
-        nodes.iter().filter(|node| !self.failed.contains_key(*node)).cloned().collect()
+        let has_left = |node: &Name| self.failed.contains_key(node) || self.missed.contains(node);
+        nodes.iter().filter(|node| !has_left(node)).cloned().collect()
     }
 
     fn fresh_id(&mut self) -> AskId {

@@ -99,7 +99,7 @@ fn problems(report: &Report) -> Markup {
         }
         @if !report.skipped.is_empty() {
             h2 { "Skipped" }
-            table { @for node in &report.skipped { tr { td { (node) } td { "no reply at the start" } } } }
+            table { @for node in &report.skipped { tr { td { (node) } td { "missed: no reply before its first step" } } } }
         }
         @if !report.left.is_empty() {
             h2 { "Not undone" }

@@ -1,6 +1,6 @@
 //! Creates the report of a run from its journal.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use antiphon_playbook::journal::{JournalError, Record, replay};
@@ -57,8 +57,8 @@ pub struct Report {
     pub unknown: BTreeMap<Name, Vec<String>>,
     /// The steps that were not undone.
     pub left: Vec<Left>,
-    /// The nodes that a list or a source named, and that got no step because they did not answer at
-    /// the start. The state is about the other nodes.
+    /// The nodes that got no step, because they did not answer at the start or before their first step.
+    /// The state is about the other nodes.
     #[schemars(extend("$comment" = "since 0.2.0"))]
     pub skipped: Vec<Name>,
     /// The regions that were not reached at the start, which the user accepted. Left out if there are
@@ -78,6 +78,19 @@ pub struct Report {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("$comment" = "since 0.6.0"))]
     pub job: Option<crate::JobSummary>,
+}
+
+/// The report of a run.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "antiphon.playbook.v1")]
+#[non_exhaustive]
+pub struct FullReport {
+    /// The fields that are released as a type of their own, which cannot get new ones.
+    #[serde(flatten)]
+    pub report: Report,
+    /// Those of the skipped nodes that went offline during the run.
+    #[serde(skip)]
+    pub(crate) went_offline: BTreeSet<Name>,
 }
 
 /// The state of a run.
@@ -150,12 +163,9 @@ impl State {
     }
 }
 
-impl Report {
-    /// Creates the report of a run from its journal, which shows no skipped nodes or missing regions.
-    ///
-    /// # Errors
-    /// Returns [`JournalError`] if the journal does not match the playbook.
-    pub fn new(
+impl FullReport {
+    /// Does the same as [`Report::new`].
+    pub(crate) fn new(
         playbook: Playbook,
         begun: &Begun,
         records: &[Record],
@@ -182,7 +192,8 @@ impl Report {
                 None
             }
         });
-        Ok(Self {
+        let went_offline = replayed.run.missed().clone();
+        let report = Report {
             schema: SCHEMA,
             run: begun.setup.id.clone(),
             playbook: begun.playbook.clone(),
@@ -194,23 +205,43 @@ impl Report {
             error: outcome.error,
             next,
             regions,
-            requests: requests(begun, records),
+            requests: without(&went_offline, requests(begun, records)),
             events: events.collect(),
             failed: outcome.failed,
             unknown: outcome.unknown,
             left: outcome.left,
-            skipped: Vec::new(),
+            skipped: went_offline.iter().cloned().collect(),
             missing_regions: Vec::new(),
             away_regions: Vec::new(),
-            missed: crate::Missed::default(),
+            missed: by_region(&went_offline, begun),
             job: None,
-        })
+        };
+        Ok(Self { report, went_offline })
+    }
+}
+
+impl Report {
+    /// Creates the report of a run from its journal, which shows no skipped nodes or missing regions.
+    ///
+    /// # Errors
+    /// Returns [`JournalError`] if the journal does not match the playbook.
+    pub fn new(
+        playbook: Playbook,
+        begun: &Begun,
+        records: &[Record],
+        is_running: bool,
+    ) -> Result<Self, JournalError> {
+        FullReport::new(playbook, begun, records, is_running).map(|full| full.report)
     }
 
     /// Adds the nodes and regions without which the run started.
     pub(crate) fn with_omitted(self, omitted: Omitted) -> Self {
-        let missed = omitted.shortfall().missed;
-        let Omitted { skipped, missing_regions, away_regions, .. } = omitted;
+        let mut missed = omitted.shortfall().missed;
+        for (region, nodes) in self.missed.nodes {
+            missed.nodes.entry(region).or_default().silent.extend(nodes.silent);
+        }
+        let Omitted { mut skipped, missing_regions, away_regions, .. } = omitted;
+        skipped.extend(self.skipped);
         Self {
             skipped: skipped.into_iter().collect(),
             missing_regions,
@@ -297,6 +328,24 @@ fn requests(begun: &Begun, records: &[Record]) -> Vec<Requested> {
         }
     }
     requests
+}
+
+/// Removes the missed nodes from requests, because these were never sent to them.
+fn without(missed: &BTreeSet<Name>, mut requests: Vec<Requested>) -> Vec<Requested> {
+    requests.retain_mut(|request| {
+        request.nodes.retain(|node, _| !missed.contains(node));
+        !request.nodes.is_empty()
+    });
+    requests
+}
+
+fn by_region(nodes: &BTreeSet<Name>, begun: &Begun) -> crate::Missed {
+    let mut missed = crate::Missed::default();
+    for node in nodes {
+        let Some(region) = begun.setup.fleet.region(node) else { continue };
+        missed.nodes.entry(region.to_string()).or_default().silent.insert(node.to_string());
+    }
+    missed
 }
 
 fn requested(begun: &Begun, asked: &Asked, at: Duration) -> Requested {

@@ -5,12 +5,7 @@ use std::{
     time::Duration,
 };
 
-use serde_json::Value;
-
-use super::{
-    Action, Active, Answer, AskId, Asked, Decision, Frame, HERE, Judged, News, Purpose, Run,
-    SharedStep, list::Taken,
-};
+use super::{Action, Answer, AskId, Asked, Decision, Judged, Purpose, SharedStep};
 use crate::{AfterCrash, Name, Request, Values};
 
 /// The reason for a failure without an answer.
@@ -41,10 +36,12 @@ pub(super) struct Asking {
     again: BTreeMap<Name, String>,
     pub(super) good: Vec<Name>,
     /// The successful nodes that already had the wanted state. The step is not undone there.
-    unchanged: BTreeSet<Name>,
+    pub(super) unchanged: BTreeSet<Name>,
     pub(super) bad: BTreeMap<Name, String>,
     /// The nodes whose latest answer was that Puppet is disabled.
-    disabled: BTreeSet<Name>,
+    pub(super) disabled: BTreeSet<Name>,
+    /// The nodes that did not get the request, and have left the run.
+    pub(super) missed: BTreeSet<Name>,
     /// The nodes that may have executed the request before a crash, and are not asked again.
     pub(super) unknown: Vec<Name>,
 }
@@ -60,7 +57,7 @@ pub(super) enum State {
 }
 
 /// The result of [`Asking::advance`].
-enum Next {
+pub(super) enum Next {
     Open,
     Again(Asked),
     Done,
@@ -88,6 +85,7 @@ impl Asking {
             unchanged: BTreeSet::new(),
             bad: BTreeMap::new(),
             disabled: BTreeSet::new(),
+            missed: BTreeSet::new(),
             unknown: Vec::new(),
         }
     }
@@ -149,9 +147,20 @@ impl Asking {
         }
     }
 
+    /// Returns true if a node that is absent now may have got this request earlier.
+    pub(super) fn may_have_been_sent(&self) -> bool {
+        // After a crash, the driver follows the work that it has started, so it pings only other nodes.
+        self.attempt > 1 || (self.resumed && !self.request.outlasts_its_reply())
+    }
+
+    /// Stops waiting for a node that has not got the request. Later attempts skip it.
+    pub(super) fn miss(&mut self, node: &str) {
+        self.missed.extend(self.open.take(node));
+    }
+
     /// Stops waiting for a node whose task has no known result. It is retried only like a silent node,
     /// because the next attempt would run the task again.
-    fn give_up(&mut self, node: &str, why: &str) {
+    pub(super) fn give_up(&mut self, node: &str, why: &str) {
         let Some(node) = self.open.take(node) else { return };
         let failed = if self.step.retry.silent { &mut self.again } else { &mut self.bad };
         failed.insert(node, format!("{NO_RESULT}{why}"));
@@ -159,7 +168,7 @@ impl Asking {
 
     /// Ends the current attempt if it is complete or its deadline has passed, and starts the next
     /// attempt after the pause.
-    fn advance(&mut self, now: Duration, next: AskId, may_retry: bool) -> Next {
+    pub(super) fn advance(&mut self, now: Duration, next: AskId, may_retry: bool) -> Next {
         if let State::Sent { deadline } = self.state {
             if !self.open.is_empty() && now < deadline {
                 return Next::Open;
@@ -241,156 +250,5 @@ impl Asking {
     pub(super) fn question(&mut self) -> Action {
         self.state = State::Doubt;
         Action::Doubt { step: self.path.clone(), nodes: self.open.iter().cloned().collect() }
-    }
-}
-
-impl Run {
-    /// Sends a request to nodes, or starts an operation on this host.
-    pub(super) fn ask(
-        &mut self,
-        taken: &Taken,
-        purpose: Purpose,
-        request: &Request,
-        out: &mut Vec<Action>,
-    ) {
-        let region = self.stack.iter().rev().find_map(|frame| match frame {
-            Frame::List(list) => list.region.clone(),
-            Frame::Rolling(_) => None,
-        });
-        if let Some(region) = region {
-            for values in [&mut self.values, &mut self.shown] {
-                values.insert("region".to_owned(), Value::from(&*region));
-            }
-        }
-        let (plain, masked) =
-            (request.expand(&self.values), request.expand(&self.shown).masked(&self.mask));
-        let asking = Asking::new(
-            Asked {
-                id: self.fresh_id(),
-                step: taken.path.clone(),
-                purpose,
-                attempt: 1,
-                nodes: taken.nodes.clone(),
-                plain: (plain != masked).then(|| Box::new(plain)),
-                request: masked,
-                timeout: self.timeout(&taken.step, request),
-                resumed: false,
-            },
-            taken.step.clone(),
-            self.now,
-        );
-        if request.is_for_nodes() {
-            self.asked_nodes = true;
-            self.board.ask(&taken.nodes);
-        }
-        out.push(Action::Ask(asking.asked()));
-        self.active = Some(Active::Asking(Box::new(asking)));
-    }
-
-    pub(super) fn on_answer(&mut self, ask: AskId, node: &str, answer: &Answer) {
-        let Some(Active::Asking(asking)) = &mut self.active else { return };
-        if !asking.awaits(ask, node) {
-            return;
-        }
-        self.heard_nodes |= node != HERE;
-        if answer.lacks_result {
-            asking.give_up(node, &answer.message);
-            return;
-        }
-        let judged = answer.judged.clone();
-        let judged = judged.unwrap_or_else(|| asking.judge(answer, &self.shown));
-        self.board.answer(node, judged.failure.is_none());
-        asking.disabled.extend(answer.is_disabled.then(|| node.into()));
-        asking.enter(node, judged);
-    }
-
-    /// Updates the current request after an event.
-    pub(super) fn progress(&mut self, mut asking: Asking, out: &mut Vec<Action>) {
-        // Undo requests are retried even after a stop request.
-        let may_retry = asking.purpose == Purpose::Undo || self.is_stopped().is_none();
-        let id = AskId(self.last_id + 1);
-        match asking.advance(self.now, id, may_retry) {
-            Next::Open => self.active = Some(Active::Asking(Box::new(asking))),
-            Next::Again(asked) => {
-                self.last_id += 1;
-                self.board.ask(&asked.nodes);
-                out.push(Action::Ask(asked));
-                self.active = Some(Active::Asking(Box::new(asking)));
-            }
-            Next::Done => self.conclude(asking, out),
-        }
-    }
-
-    /// Records the result of a request, and decides whether its list of steps continues.
-    fn conclude(&mut self, asking: Asking, out: &mut Vec<Action>) {
-        let Asking { step, purpose, path, mut good, unchanged, bad, disabled, unknown, .. } =
-            asking;
-        let (total, request) = (asking.total, asking.request);
-        out.push(Action::Tell(News::StepEnded {
-            step: path.clone(),
-            purpose,
-            good: good.len(),
-            unknown: unknown.clone(),
-            failed: bad.clone(),
-        }));
-        let on_nodes = request.is_for_nodes();
-        for (node, why) in bad.iter().filter(|(node, _)| &***node != HERE) {
-            self.board.fail(node, why);
-            self.failed.entry(node.clone()).or_insert_with(|| format!("{path}: {why}"));
-        }
-        if purpose == Purpose::Do {
-            for node in unknown.iter().filter(|node| &***node != HERE) {
-                self.unknown.entry(node.clone()).or_default().push(path.clone());
-            }
-        }
-        let taken = |nodes| Taken { step: step.clone(), path: path.clone(), nodes };
-        let reason = failure(&path, &bad, total);
-        if step.undo.is_some() && !unknown.is_empty() {
-            let what = if purpose == Purpose::Do { "executed" } else { "undone" };
-            self.left.push((taken(unknown), format!("not known whether it was {what}")));
-        }
-        match purpose {
-            Purpose::Do => {
-                let own = step.on.is_some() || !on_nodes;
-                let failure = match self.rollout_around().filter(|_| !own) {
-                    Some(rolling) => {
-                        let failure =
-                            rolling.count(bad.keys().filter(|it| !disabled.contains(*it)));
-                        self.has_passed_over_disabled_nodes |= !disabled.is_empty();
-                        failure
-                    }
-                    None => (bad.len() > step.allow_failed.of(total)).then_some(reason),
-                };
-                let Some(Frame::List(list)) = self.stack.last_mut() else { return };
-                good.retain(|node| !unchanged.contains(node));
-                if step.undo.is_some() && !good.is_empty() {
-                    list.done.push(taken(good));
-                }
-                list.fail(failure);
-            }
-            Purpose::Undo => {
-                if bad.is_empty() {
-                    return;
-                }
-                let nodes = bad.keys().cloned().collect();
-                self.left.push((taken(nodes), reason));
-                let failure = self.rollout_around().and_then(|rolling| rolling.count(bad.keys()));
-                if let Some(Frame::List(list)) = self.stack.last_mut() {
-                    list.fail(failure);
-                }
-            }
-        }
-    }
-}
-
-/// Describes the failure of a step in one line, with one node as an example.
-fn failure(path: &str, bad: &BTreeMap<Name, String>, total: usize) -> String {
-    match bad.iter().next() {
-        Some((node, why)) if &**node == HERE => format!("{path}: {why}"),
-        Some((node, why)) if total == 1 => format!("{path} failed on {node}: {why}"),
-        Some((node, why)) => {
-            format!("{path} failed on {} of {total} nodes; {node}: {why}", bad.len())
-        }
-        None => format!("{path} failed"),
     }
 }

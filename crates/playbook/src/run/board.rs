@@ -78,6 +78,10 @@ impl Board {
         self.set(node, if silent { State::Silent } else { State::Failed });
     }
 
+    pub(super) fn miss(&mut self, node: &str) {
+        self.set(node, State::Silent);
+    }
+
     /// Marks the nodes of a completed batch as successful, except those that failed.
     pub(super) fn finish(&mut self, nodes: &[Name]) {
         for node in nodes {

@@ -1,6 +1,9 @@
 //! The events that a run handles, and the actions that it returns.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -80,6 +83,10 @@ pub struct Answer {
     /// does not count towards the `stop_at` of a rollout.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_disabled: bool,
+    /// True if a followed step has not sent its request, because the node ignored two pings. The node is
+    /// missed if no step has touched it. Otherwise it has failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_absent: bool,
 }
 
 /// The meaning of an answer for its step.
@@ -225,10 +232,27 @@ pub enum News {
 }
 
 impl News {
+    /// Returns the message for the nodes that a step has missed.
+    pub(super) fn missed(step: &str, nodes: &BTreeSet<Name>) -> Self {
+        let step = format!("{step} on {}", names_or_number(nodes.iter()));
+        Self::StepSkipped { step, why: "offline and counted as missed".to_owned() }
+    }
+
     /// Returns the message for a step or a wave whose nodes have all failed before.
     pub(super) fn without_nodes(step: String) -> Self {
         Self::StepSkipped { step, why: "no nodes are left".to_owned() }
     }
+}
+
+/// The maximum number of nodes that a progress message names.
+pub(super) const NAMED_MAX: usize = 5;
+
+/// Returns the names of a few nodes, or the number of many.
+pub(super) fn names_or_number<'n>(nodes: impl ExactSizeIterator<Item = &'n Name>) -> String {
+    if nodes.len() > NAMED_MAX {
+        return format!("{} nodes", nodes.len());
+    }
+    nodes.map(|node| &**node).collect::<Vec<_>>().join(", ")
 }
 
 /// The outcome of a run.

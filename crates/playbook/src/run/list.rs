@@ -13,6 +13,8 @@ pub(super) struct List {
     around: String,
     /// The nodes of steps without a node set of their own.
     nodes: Vec<Name>,
+    /// True if these nodes are a batch of a rollout.
+    pub(super) is_batch: bool,
     /// The region that this list checks, if it is the `check` of a rollout.
     pub(super) region: Option<Name>,
     next: usize,
@@ -112,6 +114,7 @@ impl Run {
             list.failure = Some(format!("{path}: {}", self.mask.text(&error)));
             return self.stack.push(Frame::List(list));
         }
+        let is_batch = list.is_batch && step.on.is_none();
         self.stack.push(Frame::List(list));
         let inputs = self.setup.for_conditions(&self.playbook);
         let unmet = step.when.iter().find_map(|when| self.unmet(when, &inputs));
@@ -136,7 +139,7 @@ impl Run {
             }
             Work::Wait(lasts) => self.pause(*lasts, path, out),
             Work::Steps { steps, rollout: None } => {
-                let inner = List::inside(steps.clone(), &path, nodes);
+                let inner = List { is_batch, ..List::inside(steps.clone(), &path, nodes) };
                 self.stack.push(Frame::List(inner));
             }
             Work::Steps { rollout: Some(rollout), .. } => {

@@ -158,7 +158,8 @@ impl Run {
                 Some(nodes) => {
                     rolling.next = Next::Pause(number + 1);
                     let nodes = self.alive(nodes);
-                    let list = List::inside(rolling.steps.clone(), &rolling.path, nodes);
+                    let mut list = List::inside(rolling.steps.clone(), &rolling.path, nodes);
+                    list.is_batch = true;
                     self.stack.push(Frame::Rolling(rolling));
                     return self.stack.push(Frame::List(list));
                 }

@@ -20,6 +20,8 @@ pub(crate) enum Fate {
     Refused(Value),
     /// The node executes the request, but its answer is lost.
     Silent,
+    /// The node ignores its pings, and does not get the request.
+    Absent,
 }
 
 /// A request that a node received.
@@ -160,7 +162,8 @@ impl<F: FnMut(&Seen) -> Fate> World<F> {
             let fate = (self.fate)(&seen);
             let is_task = matches!(asked.request, Request::Task { .. });
             // A node runs each task id only once.
-            if !(is_task && self.done.contains(&(seen.clone(), asked.id))) {
+            let is_repeated = is_task && self.done.contains(&(seen.clone(), asked.id));
+            if !is_repeated && fate != Fate::Absent {
                 self.done.push((seen, asked.id));
             }
             let answer = match fate {
@@ -168,10 +171,19 @@ impl<F: FnMut(&Seen) -> Fate> World<F> {
                 Fate::Good(data) => Answer { data, ..Answer::default() },
                 Fate::Bad => failed("broken", json!({})),
                 Fate::Refused(data) => failed("refused", data),
+                Fate::Absent => {
+                    Answer { is_absent: true, ..failed("no reply to pings", json!({})) }
+                }
             };
             queue.push_back(Event::Answered { ask: asked.id, node: node.clone(), answer });
         }
         Ok(())
+    }
+
+    /// Returns the run as its journal describes it.
+    pub(crate) fn replayed(&self) -> Run {
+        let records = journal::read(&self.journal).unwrap();
+        journal::replay(self.playbook.clone(), self.setup.clone(), &records).unwrap().run
     }
 
     /// Returns the nodes that executed or undid a step, in order.

@@ -13,7 +13,7 @@ use super::facts::add_facts;
 use super::finish::{self, Ended};
 use super::nodes::{Found, SearchContext, find_nodes};
 use super::plan::{outline, warn_of_missing_facts};
-use super::resume::report;
+use super::resume::full_report;
 use super::screen::Screen;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
 use crate::cli::job::OpenJob;
@@ -360,14 +360,24 @@ impl Running {
         let has_disabled_nodes = driver.run().has_passed_over_disabled_nodes();
         drop(driver);
         let outcome = driven.map_err(failed)?;
-        let mut report = report(&folder, &begun, &playbook)?;
-        finish::add_results(&mut job, &playbook, &mut report, &folder.store(), session.console);
+        let mut full = full_report(&folder, &begun, &playbook)?;
+        finish::add_results(
+            &mut job,
+            &playbook,
+            &mut full.report,
+            &folder.store(),
+            session.console,
+        );
+        finish::wait_for(&full.went_offline, &mut job, &begun)?;
         let result =
-            super::show::conclude(&report, &folder, &outcome, screen.format(), session.console);
+            super::show::conclude(&full, &folder, &outcome, screen.format(), session.console);
         // These nodes have not stopped the rollout, but they still lack the change.
         let result =
             result.map(|verdict| if has_disabled_nodes { Verdict::Partial } else { verdict });
-        let ended = Ended { report: &report, omitted: folder.omitted()?, result };
+        let mut omitted = folder.omitted()?;
+        omitted.can_be_finished |=
+            finish::is_repeatable(&playbook) && !full.went_offline.is_empty();
+        let ended = Ended { report: &full.report, omitted, result };
         finish::conclude(job, ended, session)
     }
 }

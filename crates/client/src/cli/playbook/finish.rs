@@ -6,6 +6,8 @@
 mod results;
 mod review;
 
+use std::collections::BTreeSet;
+
 use antiphon_errors::Exit;
 use antiphon_output::quoted;
 use antiphon_playbook::NodeSet;
@@ -28,7 +30,9 @@ use crate::environment::Environment;
 use crate::job::{Access, Acting, Inputs, Job, JobError, Selection, Work};
 use crate::one_line;
 use crate::outcome::{Offer, Run};
-use crate::playbook::{Begun, Fleet, Omitted, Playbook, Report, Secrets, Setup, State, Store};
+use crate::playbook::{
+    Begun, Fleet, Name, Omitted, Playbook, Report, Secrets, Setup, State, Store,
+};
 use crate::shortfall::Shortfall;
 
 /// Returns the job of a run.
@@ -168,6 +172,21 @@ pub(super) fn add_results(
         console.warn(&one_line(&error));
     }
     report.job = job.summary();
+}
+
+/// Lets the job wait for the nodes that went offline during a run, like those that were offline at its
+/// start. Otherwise the run would seem to have ended before their turn.
+pub(super) fn wait_for(
+    offline: &BTreeSet<Name>,
+    job: &mut Job,
+    begun: &Begun,
+) -> Result<(), CommandError> {
+    if offline.is_empty() || !job.is_named_by_job_option() {
+        return Ok(());
+    }
+    let mut others = identities(&begun.setup.fleet);
+    others.retain(|node| !offline.contains(node.as_str()));
+    Ok(job.begin_run_on_nodes(&others, Acting::Playbook)?)
 }
 
 /// Notes in the job of an ended run that its steps have been undone. Ignores errors, because the next

@@ -11,13 +11,15 @@ use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::resume::{report, stored_playbook};
+use super::resume::{full_report, report, stored_playbook};
 use super::screen::clock;
 use super::{PlaybookError, Verdict};
 use crate::cli::{CommandError, FormatArgs};
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::playbook::{Folder, Outcome, Report, State, Store, Verdict as Ended, page, some_nodes};
+use crate::playbook::{
+    Folder, FullReport, Outcome, Report, State, Store, Verdict as Ended, page, some_nodes,
+};
 
 /// The maximum number of failed nodes to name in a summary. `-o json` contains all.
 const NAMED: usize = 20;
@@ -65,7 +67,8 @@ struct ListedRun<'a> {
     took_ms: u64,
     /// The state. Interrupted means that the run is not finished, and no process runs it.
     state: State,
-    /// The number of nodes that got no step, because they did not answer at the start.
+    /// The number of nodes that got no step, because they did not answer at the start or before their
+    /// first step.
     #[schemars(extend("$comment" = "since 0.2.0"))]
     skipped: usize,
 }
@@ -118,33 +121,34 @@ impl ShowRunArgs {
     ) -> Result<Verdict, PlaybookError> {
         let (folder, begun) = Store::of(environment)?.find(self.run.as_deref())?;
         let playbook = stored_playbook(&folder)?;
-        let report = report(&folder, &begun, &playbook)?;
+        let full = full_report(&folder, &begun, &playbook)?;
         if let Some(path) = &self.html {
-            let written = std::fs::write(path, page(&report));
+            let written = std::fs::write(path, page(&full.report));
             written.map_err(CommandError::Output)?;
             console.say(&format!("written to {}", path.display()));
             return Ok(Verdict::Good);
         }
         match self.format.is_document() {
-            true => console.print(&self.format.write(&report, 2))?,
-            false => console.print(&crate::text::clean(&text(&report)))?,
+            true => console.print(&self.format.write(&full, 2))?,
+            false => console.print(&crate::text::clean(&text(&full)))?,
         }
         Ok(Verdict::Good)
     }
 }
 
 /// Returns the events of a run, and its summary.
-fn text(report: &Report) -> String {
+fn text(full: &FullReport) -> String {
     let mut text = String::new();
-    for told in &report.events {
+    for told in &full.report.events {
         let at = clock(Duration::from_millis(told.at_ms));
         writeln!(text, "{at:>8}  {}", told.text).ok();
     }
-    summary(&mut text, report);
+    summary(&mut text, full);
     text
 }
 
-fn summary(text: &mut String, report: &Report) {
+fn summary(text: &mut String, full: &FullReport) {
+    let report = &full.report;
     let run = &report.run;
     let nodes: usize = report.regions.values().sum();
     let took = clock(Duration::from_millis(report.took_ms));
@@ -170,9 +174,14 @@ fn summary(text: &mut String, report: &Report) {
     if report.unknown.len() > NAMED {
         writeln!(text, "    and {} more", report.unknown.len() - NAMED).ok();
     }
-    if !report.skipped.is_empty() {
-        let nodes = some_nodes(report.skipped.iter().map(|node| &**node), NAMED);
-        writeln!(text, "  skipped, no reply at the start: {nodes}").ok();
+    let skipped = report.skipped.iter().filter(|node| !full.went_offline.contains(*node));
+    let skipped = some_nodes(skipped.map(|node| &**node), NAMED);
+    if !skipped.is_empty() {
+        writeln!(text, "  skipped, no reply at the start: {skipped}").ok();
+    }
+    if !full.went_offline.is_empty() {
+        let nodes = some_nodes(full.went_offline.iter().map(|node| &**node), NAMED);
+        writeln!(text, "  missed, offline before their first step: {nodes}").ok();
     }
     if let Some(line) = crate::away_line(report.away_regions.iter().map(|site| &site.region)) {
         writeln!(text, "  {line}").ok();
@@ -229,22 +238,22 @@ fn lack_of_effect(report: &Report) -> Option<&'static str> {
 
 /// Stores and prints the report of a run, and returns the verdict.
 pub(super) fn conclude(
-    report: &Report,
+    full: &FullReport,
     folder: &Folder,
     outcome: &Outcome,
     format: FormatArgs,
     console: &mut Console,
 ) -> Result<Verdict, PlaybookError> {
-    folder.write_report(&json(report, 2))?;
+    folder.write_report(&json(full, 2))?;
     if format.is_document() {
-        console.print(&format.write(report, 2))?;
+        console.print(&format.write(full, 2))?;
     } else {
         let mut text = String::new();
-        summary(&mut text, report);
+        summary(&mut text, full);
         console.print(&crate::text::clean(&text))?;
     }
     Ok(match outcome.verdict {
-        Ended::Good if report.skipped.is_empty() => Verdict::Good,
+        Ended::Good if full.report.skipped.is_empty() => Verdict::Good,
         Ended::Good | Ended::Failed => Verdict::Partial,
         Ended::Nobody => Verdict::Nobody,
     })

@@ -14,6 +14,8 @@ pub(super) struct Results<'a> {
     report: &'a Report,
     /// The nodes that got a request.
     asked: BTreeMap<&'a str, Asked<'a>>,
+    /// The nodes that were offline.
+    skipped: BTreeSet<&'a str>,
     /// The nodes that a failed run has taken through all their steps.
     complete: BTreeSet<&'a str>,
     /// The steps that could not be undone, by node.
@@ -91,7 +93,8 @@ impl<'a> Results<'a> {
         }
         let is_good = report.state == playbook::State::Good;
         let complete = if is_good { BTreeSet::new() } else { complete(playbook, report) };
-        Self { report, asked, complete, not_undone }
+        let skipped = report.skipped.iter().map(|node| &**node).collect();
+        Self { report, asked, skipped, complete, not_undone }
     }
 
     pub(super) fn has_asked(&self, node: &str) -> bool {
@@ -100,6 +103,9 @@ impl<'a> Results<'a> {
 
     pub(super) fn of_node(&self, node: &str) -> NodeResult {
         let Some(asked) = self.asked.get(node) else {
+            if self.skipped.contains(node) {
+                return State::Missed.into();
+            }
             // In a good run, conditions have skipped all its steps, as they would in a later run.
             return if self.is_good() { State::Done } else { State::Missed }.into();
         };
