@@ -4,6 +4,7 @@
 //! [`search`] adds a discovery. [`routes`] holds back batches for a region that is lost, and [`silence`]
 //! finds named nodes that cannot reply, because they are [`offline`] or behind an export rule.
 
+mod denials;
 mod inquiry;
 mod offline;
 mod routes;
@@ -13,6 +14,7 @@ mod silence;
 pub(crate) use antiphon_reach::{
     Audience, Finding, Judgement, NO_NODE_ANSWERED, Silence, Thoroughness,
 };
+pub(crate) use denials::{Denials, denials};
 pub(crate) use inquiry::{about_last_request, about_obstacles, about_routes};
 pub(crate) use offline::Survey;
 pub(crate) use routes::RouteWatch;

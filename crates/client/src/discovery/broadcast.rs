@@ -10,7 +10,9 @@ use crate::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
 use crate::request::Ask;
 
 /// The payload of a ping: `ping` in base64. Nodes decode it once more than other payloads.
-const PING: &[u8] = b"cGluZw==";
+pub(crate) const PING: &[u8] = b"cGluZw==";
+/// The agent that replies to pings.
+pub(crate) const PING_AGENT: &str = "discovery";
 
 /// The maximum number of answers to process. No network has as many nodes.
 pub(crate) const ANSWERS_MAX: usize = 1_000_000;
@@ -103,7 +105,7 @@ pub(crate) async fn send_ping<'c>(
     filter: &Filter,
     targets: Targets<'_>,
 ) -> Result<(Exchange<'c>, Instant), ExchangeError> {
-    let agent = Agent::try_from("discovery").expect("a valid name");
+    let agent = Agent::try_from(PING_AGENT).expect("a valid name");
     let ttl = client.config.ttl;
     let mut exchange = client.open(collective, None).await?;
     let ask = Ask { collective, agent: &agent, filter, message: PING, ttl };
@@ -119,7 +121,7 @@ pub(crate) async fn send_check<'c>(
     filter: &Filter,
     federations: &[Cluster],
 ) -> Result<Exchange<'c>, ExchangeError> {
-    let agent = Agent::try_from("discovery").expect("a valid name");
+    let agent = Agent::try_from(PING_AGENT).expect("a valid name");
     let ask = Ask { collective, agent: &agent, filter, message: PING, ttl: client.config.ttl };
     // A broker may deny federated requests to a client that does not otherwise send them.
     let unusual = federations.iter().filter(|name| !client.config.federations.contains(name));

@@ -5,19 +5,20 @@
 //! | moment | state | [`Start`] |
 //! |---|---|---|
 //! | before the request is published | silent | the client's time, which limits how long the node holds a slot |
-//! | the node has accepted it | running | also the node's own time, by which its run is recognised |
-//! | the node has stopped replying | silent | unchanged, so a later command polls it again |
+//! | the node has accepted it | running | also the node's own time or a handle, by which its work is recognised |
+//! | the node has stopped replying | silent | also the time of its last reply; a later command polls it again |
 //! | the result is known | done or failed | none |
 //!
 //! If a command is killed between the first two, the node stays silent until a person retries it.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use antiphon_wire::{Identity, RequestId};
 use serde::{Deserialize, Serialize};
 
 use super::record::{Names, Record};
-use super::{Acting, Job, JobError, NodeResult, Progress, State};
+use super::{Acting, Job, JobError, NodeResult, Progress, State, millis};
 
 /// The start of the work on a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -27,6 +28,10 @@ pub(crate) struct Start {
     /// `None` until the node has accepted work that continues in the background.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) acceptance: Option<Acceptance>,
+    /// The time of the node's last reply, if its result is unknown. Later commands count its silence from
+    /// then. Without an acceptance, it shows that the work has ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) last_reply_ms: Option<u64>,
 }
 
 /// The facts by which polls find the work that a node has accepted.
@@ -51,7 +56,11 @@ pub(crate) struct AcceptedRun {
 impl Start {
     /// Returns the start for a request that is about to be sent.
     pub(crate) fn now() -> Self {
-        Self { sent_ms: super::now_ms(), acceptance: None }
+        Self::at(super::now_ms())
+    }
+
+    pub(crate) fn at(sent_ms: u64) -> Self {
+        Self { sent_ms, acceptance: None, last_reply_ms: None }
     }
 }
 
@@ -67,7 +76,7 @@ pub(super) fn records(starts: &BTreeMap<Identity, Start>) -> impl Iterator<Item 
 }
 
 impl Progress {
-    /// Returns true if a later command can fetch the result of a node's Puppet run.
+    /// Returns true if a later command can fetch the result of a node's work.
     pub(crate) fn is_followable(&self, node: &Identity) -> bool {
         self.starts.get(node).is_some_and(|start| start.acceptance.is_some())
     }
@@ -91,7 +100,7 @@ impl Job {
             .collect()
     }
 
-    /// Adds nodes to those that the command is about to ask, in place of disabled ones.
+    /// Adds nodes to those that the command is about to ask, in place of disabled or missed ones.
     pub(crate) fn add_substitutes(&mut self, nodes: &[Identity]) -> Result<(), JobError> {
         self.current.extend(nodes.iter().cloned());
         self.add_nodes_as_missed(nodes)
@@ -104,12 +113,26 @@ impl Job {
         }
     }
 
-    /// Notes that Puppet runs on a node. The next write includes that, as it does the following changes.
+    /// Notes that a node is at work. The next write includes that, as it does the following changes.
     pub(crate) fn set_running(&mut self, node: &Identity, acceptance: Acceptance) {
         let Some(start) = self.progress.starts.get_mut(node) else { return };
-        start.acceptance = Some(acceptance);
+        (start.acceptance, start.last_reply_ms) = (Some(acceptance), None);
         self.unsaved.starts.insert(node.clone(), start.clone());
         self.note(node.clone(), State::Running.into());
+    }
+
+    /// Notes the time of the last reply from a node whose result is unknown.
+    pub(crate) fn set_last_reply(&mut self, node: &Identity, at: Duration) {
+        let Some(start) = self.progress.starts.get_mut(node) else { return };
+        start.last_reply_ms = Some(millis(at));
+        self.unsaved.starts.insert(node.clone(), start.clone());
+    }
+
+    /// Notes that a node was offline in its turn. The job then waits for it like for one that the search has
+    /// missed.
+    pub(crate) fn set_missed(&mut self, node: &Identity, message: &str) {
+        self.set_hindrance(node, message);
+        self.current.remove(node);
     }
 
     /// Sets the state of a node whose work the command follows.

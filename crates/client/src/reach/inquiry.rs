@@ -66,7 +66,7 @@ fn unsent(collective: &Collective, client: &Client) -> Result<Sent, ExchangeErro
     })
 }
 
-async fn about(
+pub(super) async fn about(
     sent: Sent,
     client: &mut Client,
     intent: Intent,

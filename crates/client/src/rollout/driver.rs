@@ -1,25 +1,24 @@
 //! Sends the requests that a [`Window`] asks for, and passes it the replies.
 
+mod denials;
+mod requests;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use antiphon_broker::SubscriptionId;
 use antiphon_reach::RequestKind;
-use antiphon_wire::{Agent, Collective, Filter, Identity};
-use serde_json::{Value, json};
-use tokio::time::{Instant, sleep_until};
+use antiphon_wire::{Collective, Identity};
+use tokio::time::Instant;
 
+use self::denials::DeniedPolls;
+use self::requests::{OpenRequest, Purpose};
 use super::result::ResultKind;
-use super::watch::Poll;
 use super::window::{Change, EarlierStart, Window};
-use crate::client::{Client, ExchangeError, Next, Sent, Targets};
-use crate::connection::{ConnectionError, ConnectionEvent};
+use crate::client::{Client, ExchangeError, Sent};
 use crate::error::one_line;
 use crate::job::now_ms;
 use crate::reach::RouteWatch;
-use crate::request::{Ask, new_request_id};
-use crate::results::RpcReply;
-use crate::text::clean;
 
 /// The time for which one step collects replies. Nodes that become due within it share a request, and so a
 /// signature, and their results share a write to the job's file.
@@ -49,12 +48,21 @@ pub(crate) struct Driver<'a> {
     routes: Option<RouteWatch<'a>>,
     /// The time since 1970 at which the driver was created, and that moment on the monotonic clock.
     clock: (Duration, Instant),
-    /// The requests that wait for replies. Limit: one start for each node, and the polls of one timeout.
+    /// The requests that wait for replies. Limit: one start for each node, and the pings and polls of one timeout.
     open: BTreeMap<SubscriptionId, OpenRequest>,
-    /// True during the first step, for whose nodes the discovery has just shown the routes.
-    is_first_step: bool,
+    /// The pings that could not be published, each with its time. They time out like any other.
+    unsent_pings: VecDeque<(Duration, Vec<Identity>)>,
+    /// The nodes that the next step may start.
+    starting: Vec<Identity>,
+    /// False until the first nodes have started, for which the discovery has just shown the routes.
+    has_started: bool,
     /// The latest poll that some nodes have not replied to.
     lost_poll: Option<OpenRequest>,
+    /// The same for pings.
+    lost_ping: Option<OpenRequest>,
+    denied_polls: DeniedPolls,
+    /// The nodes whose start a gateway has dropped.
+    denied: BTreeSet<Identity>,
     /// The end of the wait for acceptances, once the user has interrupted the command.
     interrupted_until: Option<Duration>,
     warnings: Vec<String>,
@@ -64,21 +72,12 @@ pub(crate) struct Driver<'a> {
     is_broken: bool,
 }
 
-/// A request whose subscription is still open.
-struct OpenRequest {
-    /// `None` for the request that starts the work.
-    poll: Option<Poll>,
-    sent_at: Duration,
-    /// The nodes that have not replied.
-    awaited: BTreeSet<Identity>,
-    replied: BTreeSet<Identity>,
-    sent: Option<Sent>,
-}
-
 /// The events of one step.
 pub(crate) struct Step {
     pub(crate) changes: Vec<(Identity, Change)>,
     pub(crate) warnings: Vec<String>,
+    /// The only nodes that the next step may start.
+    pub(crate) starting: Vec<Identity>,
 }
 
 /// The end of a rollout.
@@ -111,8 +110,13 @@ impl<'a> Driver<'a> {
             routes: None,
             clock: (now, Instant::now()),
             open: BTreeMap::new(),
-            is_first_step: true,
+            unsent_pings: VecDeque::new(),
+            starting: Vec::new(),
+            has_started: false,
             lost_poll: None,
+            lost_ping: None,
+            denied_polls: DeniedPolls::default(),
+            denied: BTreeSet::new(),
             interrupted_until: None,
             warnings: Vec::new(),
             error: None,
@@ -150,8 +154,12 @@ impl<'a> Driver<'a> {
             self.is_broken = self.error.is_some();
             self.error.get_or_insert(error);
         }
-        self.is_first_step = false;
-        Step { changes: self.window.take_changes(), warnings: std::mem::take(&mut self.warnings) }
+        self.starting = self.window.startable();
+        Step {
+            changes: self.window.take_changes(),
+            warnings: std::mem::take(&mut self.warnings),
+            starting: self.starting.clone(),
+        }
     }
 
     /// Ends all subscriptions.
@@ -163,20 +171,28 @@ impl<'a> Driver<'a> {
         let unknown =
             self.window.results().filter(|(_, result)| result.kind == ResultKind::Unknown);
         let unknown: BTreeSet<_> = unknown.map(|(node, _)| node).collect();
-        let starts = self.open.into_values().rev().filter(|request| request.poll.is_none());
-        let unanswered = starts.chain(self.lost_poll).find_map(|request| {
-            let OpenRequest { poll, awaited: mut nodes, sent, .. } = request;
-            nodes.retain(|node| unknown.contains(node));
+        let missed: BTreeSet<_> = self.window.missed().collect();
+        let (starts, others): (Vec<_>, Vec<_>) =
+            self.open.into_values().rev().partition(|request| request.purpose == Purpose::Start);
+        let pings = others.into_iter().filter(|request| request.purpose == Purpose::Ping);
+        let mut requests =
+            starts.into_iter().chain(self.lost_poll).chain(pings).chain(self.lost_ping);
+        let unanswered = requests.find_map(|request| {
+            let OpenRequest { purpose, awaited: mut nodes, sent, .. } = request;
+            let open = if purpose == Purpose::Ping { &missed } else { &unknown };
+            let is_denied =
+                |node: &Identity| purpose == Purpose::Start && self.denied.contains(node);
+            nodes.retain(|node| open.contains(node) || is_denied(node));
             let mut sent = sent.filter(|_| !nodes.is_empty())?;
-            // A poll changes nothing, so no warning must claim that it may still run.
-            if poll.is_some() {
-                sent.kind = RequestKind::Discovery;
-            }
-            Some(Unanswered {
-                action: poll.map_or(self.requests.action, |poll| poll.action),
-                sent,
-                nodes,
-            })
+            let action = match purpose {
+                Purpose::Start | Purpose::Ping => self.requests.action,
+                Purpose::Poll(poll) => {
+                    // A poll changes nothing, so no warning must claim that it may still run.
+                    sent.kind = RequestKind::Discovery;
+                    poll.action
+                }
+            };
+            Some(Unanswered { action, sent, nodes })
         });
         End { window: self.window, unanswered, error: self.error }
     }
@@ -187,27 +203,33 @@ impl<'a> Driver<'a> {
             self.interrupted_until.get_or_insert(self.now() + ACCEPTANCE_WAIT);
         } else {
             self.start_nodes(client).await?;
-            self.send_polls(client).await?;
+            self.send_pings(client).await;
+            self.send_polls(client).await;
         }
         let until = Instant::now() + STEP;
         self.listen(until, client).await?;
         // Replies that have arrived later are still unread, so their timeouts must not be judged yet.
-        self.window.advance(self.time_of(until));
-        self.end_requests(client).await
+        let read_until = self.time_of(until);
+        self.window.advance(read_until);
+        self.examine_silence(read_until, client).await?;
+        self.end_requests(read_until, client).await
     }
 
     async fn start_nodes(&mut self, client: &mut Client) -> Result<(), ExchangeError> {
-        let mut nodes = self.window.startable();
+        let mut nodes = std::mem::take(&mut self.starting);
+        if nodes.is_empty() {
+            return Ok(());
+        }
         for node in nodes.extract_if(.., |node| has_namesake(node, client)) {
             self.window.skip(&node, NAMESAKE, self.now());
         }
-        if !self.is_first_step && !nodes.is_empty() {
+        if std::mem::replace(&mut self.has_started, true) {
             nodes = self.routable(nodes, client).await?;
         }
         let startable = BTreeSet::from_iter(self.window.startable());
         nodes.retain(|node| startable.contains(node));
         for (collective, nodes) in self.by_collective(nodes) {
-            let sent = self.send(None, collective, &nodes, self.now(), client).await;
+            let sent = self.send(Purpose::Start, collective, &nodes, self.now(), client).await;
             // After an error, the request may have been published to some of the nodes.
             if client.last_sent.is_some() {
                 // The timeout begins only now, because signing for many nodes can take a while.
@@ -240,153 +262,38 @@ impl<'a> Driver<'a> {
         Ok(routable)
     }
 
-    async fn send_polls(&mut self, client: &mut Client) -> Result<(), ExchangeError> {
+    async fn send_pings(&mut self, client: &mut Client) {
+        let now = self.now();
+        let nodes = self.window.take_pings(now);
+        for (collective, nodes) in self.by_collective(nodes) {
+            match self.send(Purpose::Ping, collective, &nodes, now, client).await {
+                Ok(()) => {}
+                // A signing service may refuse the ping, and still allow the action.
+                Err(ExchangeError::Request(_)) => {
+                    nodes.iter().for_each(|node| self.window.start_without_ping(node));
+                }
+                Err(error) => {
+                    self.warn(one_line(&error));
+                    self.unsent_pings.push_back((now, nodes));
+                }
+            }
+        }
+    }
+
+    async fn send_polls(&mut self, client: &mut Client) {
         let now = self.now();
         for (poll, nodes) in self.window.take_polls(now) {
             for (collective, nodes) in self.by_collective(nodes) {
-                let sent = self.send(Some(poll.clone()), collective, &nodes, now, client).await;
-                // Runs continue while the broker or a signing service is away, so that is a lost poll.
+                let purpose = Purpose::Poll(poll.clone());
+                let sent = self.send(purpose, collective, &nodes, now, client).await;
+                // The work continues while the broker or a signing service is away, so that is a lost poll.
                 let Err(error) = sent else { continue };
                 let what_happened = format!("could not be sent: {}", one_line(&error));
                 for node in &nodes {
-                    self.window.on_poll_failure(node, &what_happened, now, self.now());
+                    self.window.on_lost_poll(node, &what_happened, now, self.now());
                 }
             }
         }
-        Ok(())
-    }
-
-    /// Sends a poll, or else the request that starts the work. Each request has an id of its own, because a
-    /// node or a gateway may refuse one that it has seen before.
-    async fn send(
-        &mut self,
-        poll: Option<Poll>,
-        collective: &Collective,
-        nodes: &[Identity],
-        sent_at: Duration,
-        client: &mut Client,
-    ) -> Result<(), ExchangeError> {
-        client.last_sent = None;
-        let agent = &Agent::try_from(self.requests.agent)?;
-        let (action, inputs) = match &poll {
-            Some(poll) => (poll.action, poll.inputs.clone()),
-            None => (self.requests.action, Value::Object(self.window.settings().inputs.clone())),
-        };
-        let message = json!({"agent": agent, "action": action, "data": inputs}).to_string();
-        let filter = &Filter { agent: vec![agent.to_string()], ..Filter::default() };
-        let ask =
-            Ask { collective, agent, filter, message: message.as_bytes(), ttl: client.config.ttl };
-        let id = new_request_id(client.signer().version())?;
-        if poll.is_none() {
-            client.job.expect_start(&id);
-        }
-        // The replies of many nodes are spread over several connections to the broker. The connection can
-        // do that for only one subscription at a time, so a request gets it only if no other is open.
-        let at_once = if self.open.is_empty() { nodes.len() } else { 0 };
-        let main = client.config.main_collective.clone();
-        let mut exchange = client.open_for(id, &main, at_once).await?;
-        let sent = exchange.send(&ask, Targets::Nodes(nodes)).await;
-        if let Some(subscription) = exchange.into_subscription() {
-            let was_sent = client.last_sent.is_some();
-            let awaited = nodes.iter().filter(|_| was_sent).cloned().collect();
-            let request = OpenRequest {
-                poll,
-                sent_at,
-                awaited,
-                replied: BTreeSet::new(),
-                sent: client.last_sent.clone(),
-            };
-            self.open.insert(subscription, request);
-        }
-        sent.map(drop)
-    }
-
-    /// Handles the messages that arrive until a moment.
-    async fn listen(&mut self, until: Instant, client: &mut Client) -> Result<(), ExchangeError> {
-        loop {
-            let event = tokio::select! {
-                biased;
-                event = client.connection.next() => event,
-                () = sleep_until(until) => return Ok(()),
-            };
-            match event {
-                Ok(event) => {
-                    // Without this, a flood of messages would keep the step from ending.
-                    let is_late =
-                        matches!(event, ConnectionEvent::Message { at, .. } if at > until);
-                    self.on_event(event, client);
-                    if is_late {
-                        return Ok(());
-                    }
-                }
-                // The broker is away. The request times out, and the adapter reconnects.
-                Err(error @ ConnectionError::Refused { .. }) => self.warn(one_line(&error)),
-                Err(error) => return Err(error.into()),
-            }
-        }
-    }
-
-    fn on_event(&mut self, event: ConnectionEvent, client: &mut Client) {
-        match event {
-            ConnectionEvent::Message { at, subscription, payload, origin } => {
-                // The reply to a request that has ended must not even be decoded.
-                if self.open.contains_key(&subscription) {
-                    let next = client.read_reply(at, payload, origin.as_ref());
-                    self.on_reply(subscription, next, client);
-                }
-            }
-            ConnectionEvent::Trouble(trouble) => self.warn(trouble),
-            ConnectionEvent::QuestionDenied => {}
-        }
-    }
-
-    fn on_reply(&mut self, subscription: SubscriptionId, next: Next, client: &Client) {
-        let reply = match next {
-            Next::Answer { transport, .. } => match transport.reply() {
-                Ok(reply) => RpcReply::read(&reply),
-                Err(error) => {
-                    let sender = clean(transport.sender().unwrap_or("an unnamed node"));
-                    return self.warn(format!("invalid reply from {sender}: {error}"));
-                }
-            },
-            Next::Trouble(trouble) => return self.warn(trouble),
-            Next::TimedOut | Next::Stopped => return,
-        };
-        let now = self.now();
-        let Some(request) = self.open.get_mut(&subscription) else { return };
-        if let Some(node) =
-            request.replied.get(reply.sender.as_str()).filter(|_| request.poll.is_none())
-        {
-            return self.window.on_repeated_reply(node, &reply, request.sent_at);
-        }
-        // Names in replies are not verified, so only the nodes that were asked count.
-        let Some(node) = request.awaited.take(reply.sender.as_str()) else { return };
-        request.replied.insert(node.clone());
-        match request.poll {
-            None => self.window.on_start_reply(&node, &reply, now),
-            Some(_) if has_namesake(&node, client) => {
-                let what_happened = "got replies from nodes of the same name in several regions";
-                self.window.on_poll_failure(&node, what_happened, request.sent_at, now);
-            }
-            Some(_) => self.window.on_poll_reply(&node, &reply, request.sent_at, now),
-        }
-    }
-
-    /// Ends the subscriptions that can bring nothing new. That of a start outlasts its timeout, because a
-    /// late reply still lets the run be followed.
-    async fn end_requests(&mut self, client: &mut Client) -> Result<(), ExchangeError> {
-        let expired = self.now().saturating_sub(self.window.settings().reply_timeout + STEP);
-        let has_ended = |request: &OpenRequest| {
-            request.awaited.is_empty() || (request.poll.is_some() && request.sent_at < expired)
-        };
-        let ended: Vec<_> = self.open.extract_if(.., |_, request| has_ended(request)).collect();
-        for (subscription, request) in ended {
-            if !request.awaited.is_empty() {
-                self.lost_poll = Some(request);
-            }
-            client.connection.unsubscribe(subscription).await?;
-        }
-        Ok(())
     }
 
     fn by_collective(&self, nodes: Vec<Identity>) -> BTreeMap<&'a Collective, Vec<Identity>> {

@@ -44,6 +44,14 @@ impl FollowedWork for PuppetRun {
         }
     }
 
+    fn has_start_limit(&self) -> bool {
+        true
+    }
+
+    fn waits_for_time_limit(&self) -> bool {
+        true
+    }
+
     fn time_limit(&self, settings: &Settings) -> Duration {
         let splay = Duration::from_secs(requested_splay_seconds(&settings.inputs));
         settings.limits.end.saturating_add(splay)

@@ -15,6 +15,12 @@ pub(super) const MESSAGE: &str = "message";
 /// The output with anything else that a person should know about a result.
 pub(crate) const NOTE: &str = "note";
 
+/// The message of a node that has not replied to the request itself.
+pub(super) const NO_REPLY: &str = "no reply to the request";
+
+/// The reason why a node is missed.
+pub(crate) const NO_PONG: &str = "no reply to two pings";
+
 /// The status of an action that has failed.
 const ABORTED: Status = Status(1);
 
@@ -46,7 +52,7 @@ pub(crate) enum ResultKind {
     NotRun,
     /// The work may have been done, may have failed, or may still be in progress.
     Unknown,
-    /// The command has ended while Puppet was still running.
+    /// The client has ended while the work was still in progress.
     Running,
 }
 

@@ -18,6 +18,8 @@ pub(crate) struct Settings {
     pub(crate) stop_at: Option<StopAt>,
     /// The time to wait for the reply to each request.
     pub(crate) reply_timeout: Duration,
+    /// The time to wait for the reply to a ping.
+    pub(crate) ping_timeout: Duration,
     pub(crate) limits: RunLimits,
     /// True if a Puppet run without a log counts as unknown.
     pub(crate) is_strict: bool,

@@ -31,6 +31,16 @@ pub(crate) trait Watch: Debug + Send + Sync {
     /// Returns the time by which the work must have ended.
     fn deadline(&self, settings: &Settings) -> Duration;
 
+    /// Returns true if work that an earlier command has started needs a slot until a poll shows its state.
+    fn may_be_at_work(&self, now: Duration, settings: &Settings) -> bool {
+        now < self.deadline(settings)
+    }
+
+    /// Returns the time to wait for the reply to the next poll, which is at most the usual one.
+    fn poll_timeout(&self, usual: Duration) -> Duration {
+        usual
+    }
+
     /// Handles the reply to the poll that was sent at `polled_at`.
     fn on_reply(
         &mut self,
@@ -69,6 +79,10 @@ pub(crate) enum PollOutcome {
     Inconclusive,
     /// Several polls in a row have failed. The work may still be in progress.
     Lost(WorkResult),
+    /// The work may still be in progress, but further polls would show nothing.
+    Untraceable(WorkResult),
+    /// The work is still in progress at its time limit, and must keep its slot.
+    Overdue(WorkResult),
     Ended(WorkResult),
 }
 

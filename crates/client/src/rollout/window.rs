@@ -13,46 +13,47 @@
 //!   nodes off the network would free a slot with each of them, and spread all the faster.
 //!
 //! The driver stores each start before it sends the request, so both also hold across a crash.
+//!
+//! A request to a node that is offline would therefore block a slot, and could never be repeated. So the
+//! window first [`pings`] each node. [`replies`] handles the request and the polls, and [`earlier`] takes
+//! over the nodes of earlier commands.
 
+mod earlier;
 mod node;
+mod pings;
 mod replies;
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use antiphon_wire::Identity;
 
+pub(crate) use self::earlier::EarlierStart;
 pub(crate) use self::node::Tally;
-use self::node::{Node, Phase};
-use super::result::{ResultKind, WorkResult};
+use self::node::{Indexes, Node, Phase};
+pub(crate) use self::replies::SILENCE_MAX;
+use super::result::{NO_REPLY, ResultKind, WorkResult};
 use super::settings::{Settings, StopAt};
 use super::watch::Poll;
-use crate::job::{Acceptance, Start};
+use crate::job::Acceptance;
 
 /// The shortest time between two rounds of polls.
 const ROUND: Duration = Duration::from_millis(200);
 /// Limit on the polls of one round, which allows 100 a second. Further ones wait for the next round.
 const ROUND_POLLS_MAX: usize = 20;
-/// The message of a node that has not replied to the request itself.
-const NO_REPLY: &str = "no reply to the request";
-
-/// A node that an earlier command has started, and whose result is not known.
-#[derive(Clone, Debug)]
-pub(crate) struct EarlierStart {
-    pub(crate) node: Identity,
-    pub(crate) start: Start,
-    /// True if that command has given up on the node, so that it counts as a failure.
-    pub(crate) is_silent: bool,
-}
 
 /// A change in the state of a node, which its job must store.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Change {
     /// The node has refused the request because another run is in progress, and will get it again.
     Busy,
+    /// The node has ignored two pings, and does not get the request.
+    Missed,
     /// The node has accepted the request, has begun its run, or replies again after it had fallen silent.
     Running(Acceptance),
+    /// The time of the node's last reply. It precedes an unknown result, if later commands need it.
+    LastReply(Duration),
     /// The node has a result. An unknown one may still be replaced.
     Result(WorkResult),
 }
@@ -62,14 +63,13 @@ pub(crate) enum Change {
 pub(crate) struct Window {
     settings: Settings,
     nodes: BTreeMap<Identity, Node>,
-    /// The sum of all nodes' states, which [`Self::update`] keeps current.
+    /// The sum of all nodes' states, which [`Self::update`] keeps current, like the indexes.
     tally: Tally,
-    /// The nodes that wait for a slot, in order.
-    queue: VecDeque<Identity>,
+    indexes: Indexes,
+    /// The number of places in the queue that were given out.
+    turns: u64,
     /// The nodes whose next poll is due, in order.
     due: VecDeque<Identity>,
-    /// The time at which each node next needs attention.
-    timers: BTreeSet<(Duration, Identity)>,
     /// The times at which freed slots may be used again, in order.
     resting_slots: VecDeque<Duration>,
     next_round: Duration,
@@ -85,9 +85,9 @@ impl Window {
             settings,
             nodes: BTreeMap::new(),
             tally: Tally::default(),
-            queue: VecDeque::new(),
+            indexes: Indexes::default(),
+            turns: 0,
             due: VecDeque::new(),
-            timers: BTreeSet::new(),
             resting_slots: VecDeque::new(),
             next_round: Duration::ZERO,
             is_closed: false,
@@ -95,33 +95,6 @@ impl Window {
         };
         nodes.into_iter().for_each(|name| window.enqueue(name));
         window
-    }
-
-    /// Follows a node that an earlier command has started.
-    pub(crate) fn resume(&mut self, earlier: EarlierStart, now: Duration) {
-        let EarlierStart { node: name, start, is_silent } = earlier;
-        // The clock may have been set back since.
-        let sent_at = Duration::from_millis(start.sent_ms).min(now);
-        let node = match start.acceptance.and_then(|it| self.settings.work.watch(sent_at, it)) {
-            Some(watch) => {
-                let unknown = watch.result(ResultKind::Unknown, "not fetched yet");
-                Node {
-                    holds_slot: now < watch.deadline(&self.settings),
-                    result: is_silent.then_some(unknown),
-                    is_unchecked: true,
-                    timer: Some(now),
-                    ..Node::new(Phase::Followed { watch, polled_at: None })
-                }
-            }
-            // Without the node's reply, no poll could tell this work from any other.
-            None => Node {
-                holds_slot: true,
-                result: Some(WorkResult::new(ResultKind::Unknown, NO_REPLY)),
-                timer: Some(self.slot_deadline(sent_at)),
-                ..Node::new(Phase::Unanswered { sent_at })
-            },
-        };
-        self.insert(name, node);
     }
 
     pub(crate) fn settings(&self) -> &Settings {
@@ -137,10 +110,22 @@ impl Window {
         std::mem::take(&mut self.changes)
     }
 
-    /// Returns true if the command has nothing left to wait for. It does not wait for a node that has
-    /// fallen silent, unless other nodes need its slot.
+    /// Returns true if the command has nothing left to wait for.
     pub(crate) fn is_over(&self) -> bool {
-        self.tally.running == 0 && (self.tally.waiting == 0 || self.is_stopped())
+        self.is_idle() && self.indexes.awaited.is_empty()
+    }
+
+    /// Returns true if no node is known to be running, and none can start.
+    fn is_idle(&self) -> bool {
+        self.tally.running == 0
+            && (self.tally.waiting == 0 || self.is_stopped() || self.is_blocked())
+    }
+
+    /// Returns the silent nodes that are polled until they return, if nothing else keeps the command from
+    /// ending or from starting the next node.
+    pub(crate) fn awaited(&self) -> impl Iterator<Item = &Identity> {
+        let is_waiting = self.is_idle() || self.is_stalled();
+        self.indexes.awaited.iter().take_while(move |_| is_waiting).map(|(_, name)| name)
     }
 
     /// Returns true if a node may still be at work, even one that has fallen silent.
@@ -150,8 +135,20 @@ impl Window {
 
     /// Returns true if nodes wait only for the slots of nodes that have fallen silent.
     pub(crate) fn is_stalled(&self) -> bool {
-        let is_full = self.settings.batches.is_some_and(|batches| self.tally.slots >= batches.size);
-        is_full && self.tally.running == 0 && !self.is_over()
+        self.tally.slots >= self.size() && self.tally.running == 0 && !self.is_idle()
+    }
+
+    /// Returns true if all slots belong to nodes for which the command does not wait.
+    fn is_blocked(&self) -> bool {
+        let Tally { overdue, untraceable, .. } = self.tally;
+        let untraceable = if self.settings.work.waits_for_time_limit() { 0 } else { untraceable };
+        overdue + untraceable >= self.size()
+    }
+
+    /// Returns the nodes that fill the window, if only they keep further nodes from starting.
+    pub(crate) fn blocking(&self) -> impl Iterator<Item = &Identity> {
+        let blocks = self.is_blocked() && self.tally.waiting > 0 && !self.is_stopped();
+        self.nodes.iter().filter(move |(_, node)| blocks && node.holds_slot).map(|(name, _)| name)
     }
 
     /// Starts no further node. The nodes at work are still followed.
@@ -163,11 +160,17 @@ impl Window {
     pub(crate) fn results(&self) -> impl Iterator<Item = (&Identity, Cow<'_, WorkResult>)> {
         self.nodes.iter().filter_map(|(name, node)| {
             let so_far = || match &node.phase {
-                Phase::Sent { .. } => Some(WorkResult::new(ResultKind::Unknown, NO_REPLY)),
+                Phase::Sent => Some(WorkResult::new(ResultKind::Unknown, NO_REPLY)),
                 Phase::Followed { watch, .. } => {
                     Some(watch.result(ResultKind::Running, "still running"))
                 }
-                Phase::Waiting | Phase::Unanswered { .. } | Phase::Over => None,
+                Phase::Waiting
+                | Phase::Pinged { .. }
+                | Phase::Ready
+                | Phase::Missed
+                | Phase::Untraceable
+                | Phase::Overdue
+                | Phase::Over => None,
             };
             Some((
                 name,
@@ -178,21 +181,28 @@ impl Window {
 
     /// Returns true if a node has replied to its request, whatever has happened since.
     pub(crate) fn has_replied(&self, name: &Identity) -> bool {
-        let phase = self.nodes.get(name).map(|node| &node.phase);
-        matches!(phase, Some(Phase::Followed { .. } | Phase::Over))
+        self.nodes.get(name).is_some_and(|node| node.last_reply.is_some())
+    }
+
+    /// Returns true if a node has refused the request because it was busy, and is still online.
+    pub(crate) fn was_busy(&self, name: &Identity) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.busy_since.is_some() && !node.has_ignored_ping)
     }
 
     /// Returns the nodes that wait for their start.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = &Identity> {
-        let waiting = self.nodes.iter().filter(|(_, node)| matches!(node.phase, Phase::Waiting));
-        waiting.map(|(name, _)| name)
+        self.nodes.iter().filter(|(_, node)| node.is_waiting()).map(|(name, _)| name)
     }
 
     /// Handles the timeouts and pauses that have passed.
     pub(super) fn advance(&mut self, now: Duration) {
-        while let Some((_, name)) = self.timers.first().filter(|(at, _)| *at <= now).cloned() {
+        let is_due = |(at, _): &&(Duration, Identity)| *at <= now;
+        while let Some((_, name)) = self.indexes.timers.first().filter(is_due).cloned() {
             self.update(&name, |node| node.timer = None);
             self.on_timer(&name, now);
+        }
+        while let Some((_, name)) = self.indexes.awaited.first().filter(is_due).cloned() {
+            self.stop_awaiting(&name);
         }
         while self.resting_slots.front().is_some_and(|until| *until <= now) {
             self.resting_slots.pop_front();
@@ -201,23 +211,19 @@ impl Window {
 
     /// Returns the nodes that may start now.
     pub(super) fn startable(&self) -> Vec<Identity> {
-        // The nodes of an earlier command may have failed meanwhile, which would stop this one.
-        if self.is_stopped() || (self.settings.stop_at.is_some() && self.tally.unchecked > 0) {
+        if !self.may_start() || self.is_gathering() {
             return Vec::new();
         }
-        let taken = self.tally.slots + self.resting_slots.len();
-        let slots = self.settings.batches.map_or(usize::MAX, |batches| batches.size);
-        self.queue.iter().take(slots.saturating_sub(taken)).cloned().collect()
+        let free = self.size().saturating_sub(self.tally.slots + self.resting_slots.len());
+        self.indexes.ready.iter().take(free).map(|(_, name)| name.clone()).collect()
     }
 
     /// Notes that the request was sent to these startable nodes.
     pub(super) fn on_sent(&mut self, names: &[Identity], now: Duration) {
         let timeout = now.saturating_add(self.settings.reply_timeout);
-        let sent = BTreeSet::from_iter(names);
-        self.queue.retain(|name| !sent.contains(name));
         for name in names {
             self.update(name, |node| {
-                node.phase = Phase::Sent { sent_at: now };
+                (node.phase, node.sent_at) = (Phase::Sent, now);
                 node.holds_slot = true;
                 node.timer = Some(timeout);
             });
@@ -227,16 +233,9 @@ impl Window {
     /// Removes the waiting nodes that the request could not reach. They stay open for a later command.
     pub(super) fn withdraw(&mut self, is_unreachable: impl Fn(&Identity) -> bool) {
         let unreachable: Vec<_> = self.waiting().filter(|it| is_unreachable(it)).cloned().collect();
-        self.queue.retain(|name| !is_unreachable(name));
         for name in unreachable {
             self.update(&name, |node| *node = Node::new(Phase::Over));
         }
-    }
-
-    /// Gives a waiting node the result that it was not run.
-    pub(super) fn skip(&mut self, name: &Identity, reason: &str, now: Duration) {
-        self.queue.retain(|queued| queued != name);
-        self.finish(name, WorkResult::new(ResultKind::NotRun, reason), now);
     }
 
     /// Returns the polls to send now, and notes that they were sent.
@@ -246,13 +245,13 @@ impl Window {
             return polls;
         }
         self.next_round = now + ROUND;
-        let timeout = now.saturating_add(self.settings.reply_timeout);
+        let reply_timeout = self.settings.reply_timeout;
         let count = self.due.len().min(ROUND_POLLS_MAX);
         for name in self.due.drain(..count).collect::<Vec<_>>() {
             self.update(&name, |node| {
                 if let Phase::Followed { watch, polled_at } = &mut node.phase {
                     *polled_at = Some(now);
-                    node.timer = Some(timeout);
+                    node.timer = Some(now.saturating_add(watch.poll_timeout(reply_timeout)));
                     let poll = watch.next_poll();
                     match polls.iter_mut().find(|(other, _)| *other == poll) {
                         Some((_, nodes)) => nodes.push(name.clone()),
@@ -266,25 +265,27 @@ impl Window {
 
     fn on_timer(&mut self, name: &Identity, now: Duration) {
         match self.nodes.get(name).map(|node| &node.phase) {
-            // A node that was busy goes to the front of the queue, because it has waited longest.
-            Some(Phase::Waiting) => self.queue.push_front(name.clone()),
-            Some(&Phase::Sent { sent_at }) => self.on_unanswered(name, sent_at, NO_REPLY),
-            Some(Phase::Unanswered { .. }) => self.free_slot(name, now),
+            Some(&Phase::Pinged { at, .. }) => {
+                self.update(name, |node| node.phase = Phase::Pinged { at, is_late: true });
+            }
+            Some(Phase::Ready) => self.update(name, |node| node.phase = Phase::Waiting),
+            Some(Phase::Sent) => {
+                self.on_untraceable(name, WorkResult::new(ResultKind::Unknown, NO_REPLY));
+            }
+            Some(Phase::Untraceable) => self.free_slot(name, now),
             Some(Phase::Followed { polled_at: None, .. }) => self.due.push_back(name.clone()),
             Some(&Phase::Followed { polled_at: Some(polled_at), .. }) => {
-                self.on_poll_failure(name, "got no reply", polled_at, now);
+                self.on_lost_poll(name, "got no reply", polled_at, now);
             }
-            Some(Phase::Over) | None => {}
+            // Without its timer, a waiting node is back in the queue.
+            Some(Phase::Waiting | Phase::Missed | Phase::Overdue | Phase::Over) | None => {}
         }
     }
 
     /// Gives a node its final result.
     fn finish(&mut self, name: &Identity, result: WorkResult, now: Duration) {
         self.free_slot(name, now);
-        self.update(name, |node| {
-            node.phase = Phase::Over;
-            node.timer = None;
-        });
+        self.update(name, |node| node.leave_for(Phase::Over));
         self.set_result(name, result);
     }
 
@@ -312,6 +313,16 @@ impl Window {
         sent_at.saturating_add(self.settings.work.time_limit(&self.settings))
     }
 
+    /// Returns the number of slots.
+    fn size(&self) -> usize {
+        self.settings.batches.map_or(usize::MAX, |batches| batches.size)
+    }
+
+    fn may_start(&self) -> bool {
+        // The nodes of an earlier command may have failed meanwhile, which would stop this one.
+        !self.is_stopped() && (self.settings.stop_at.is_none() || self.tally.unchecked == 0)
+    }
+
     fn is_stopped(&self) -> bool {
         let is_exceeded = |stop: StopAt| stop.earlier + self.tally.failures > stop.allowed;
         self.is_closed || self.settings.stop_at.is_some_and(is_exceeded)
@@ -320,9 +331,14 @@ impl Window {
     /// Adds a node at the end of the queue.
     pub(crate) fn enqueue(&mut self, name: Identity) {
         if !self.nodes.contains_key(&name) {
-            self.queue.push_back(name.clone());
-            self.insert(name, Node::new(Phase::Waiting));
+            let turn = self.next_turn();
+            self.insert(name, Node { turn, ..Node::new(Phase::Waiting) });
         }
+    }
+
+    fn next_turn(&mut self) -> u64 {
+        self.turns += 1;
+        self.turns
     }
 
     fn insert(&mut self, name: Identity, node: Node) {
@@ -330,13 +346,13 @@ impl Window {
         self.update(&name, |entry| *entry = node);
     }
 
-    /// Changes a node, and keeps the tally and the timers in step with it.
+    /// Changes a node, and keeps the tally and the indexes in step with it.
     fn update(&mut self, name: &Identity, change: impl FnOnce(&mut Node)) {
         let Some(node) = self.nodes.get_mut(name) else { return };
         self.tally.remove(node);
-        node.timer.map(|at| self.timers.remove(&(at, name.clone())));
+        self.indexes.remove(name, node);
         change(node);
         self.tally.add(node);
-        self.timers.extend(node.timer.map(|at| (at, name.clone())));
+        self.indexes.add(name, node);
     }
 }

@@ -25,14 +25,25 @@ pub(crate) trait FollowedWork: Debug + Sync {
     /// Changes the inputs of a request that goes to only some nodes at a time.
     fn adapt_to_batch(&self, _inputs: &mut Map<String, Value>) {}
 
-    /// Returns the limits that apply, from those that the user has chosen.
-    fn limits(
+    /// Returns how long a node may need for a reply. `declared` is the timeout in the agent's description.
+    fn reply_time(
         &self,
-        chosen: RunLimits,
+        declared: Duration,
         _inputs: &Map<String, Value>,
-        _agent_timeout: Duration,
-    ) -> RunLimits {
-        chosen
+        _: RunLimits,
+    ) -> Duration {
+        declared
+    }
+
+    /// Returns true if the work may begin some time after its reply, so that [`RunLimits::start`] applies.
+    fn has_start_limit(&self) -> bool {
+        false
+    }
+
+    /// Returns true if a rollout waits for the time limits of nodes that fill its window, and that polls cannot
+    /// follow. Otherwise it ends, so that a person or a later run decides.
+    fn waits_for_time_limit(&self) -> bool {
+        false
     }
 
     /// Returns how long a node may be at work if it has not replied to the request.
@@ -61,6 +72,11 @@ pub(crate) trait FollowedWork: Debug + Sync {
     /// Returns the warnings that follow the results.
     fn warnings(&self, _results: &NodeResults<'_>, _settings: &Settings) -> Vec<String> {
         Vec::new()
+    }
+
+    /// Returns advice on the inputs for a user at a terminal, with or without `--wait`.
+    fn advice_on_inputs(&self, _inputs: &Map<String, Value>) -> Option<String> {
+        None
     }
 
     fn notes_without_wait(&self) -> NotesWithoutWait;

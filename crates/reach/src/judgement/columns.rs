@@ -83,6 +83,21 @@ impl Judgement {
         self.regions(|row| row.role == Role::Excluded)
     }
 
+    /// Returns the regions from which a gateway has kept the request, because a policy denies it.
+    pub fn denying_regions(&self) -> BTreeSet<String> {
+        self.dropping_regions(&["policy-export", "policy-accept", "policy-transit"])
+    }
+
+    /// Returns the regions from which a gateway has kept messages of the request, because there were too
+    /// many, or because it could not verify their caller.
+    pub fn limiting_regions(&self) -> BTreeSet<String> {
+        self.dropping_regions(&["rate-limited", "verifier-busy", "caller-unproved"])
+    }
+
+    fn dropping_regions(&self, reasons: &[&str]) -> BTreeSet<String> {
+        self.regions(|row| row.drop_reason.as_deref().is_some_and(|it| reasons.contains(&it)))
+    }
+
     /// Returns the known regions to which no gateway sends the request, each with the reason.
     pub fn unasked_regions(&self) -> BTreeMap<String, Unasked> {
         self.rows.iter().filter_map(|(name, row)| Some((name.clone(), row.unasked?))).collect()

@@ -42,9 +42,9 @@ pub(in crate::cli) struct JobRunPlan<'a> {
 #[derive(Default)]
 pub(in crate::cli) struct ChosenNodes {
     pub(in crate::cli) found: Found,
-    /// The nodes that were named, but have not replied to a ping. The action is not sent to them.
+    /// The nodes that have not replied to a ping. The action is not sent to them.
     pub(in crate::cli) absent: Vec<Identity>,
-    /// With `--wait`, the nodes beyond `--limit`, in the order in which they replace disabled ones.
+    /// With `--wait`, the nodes beyond `--limit`, in the order in which they replace disabled and missed ones.
     pub(in crate::cli) reserve: Vec<Identity>,
 }
 
@@ -135,7 +135,6 @@ impl JobRunPlan<'_> {
         // already known, and the job records whether each has been asked.
         let has_gap = chosen.found.reach.shortfall.has_gap();
         Box::pin(steps.prepare_chosen_nodes(&mut chosen, &mut job, session)).await?;
-        let has_gap = has_gap || !chosen.absent.is_empty();
         // Apply the limit of a named job last, so that listed nodes that are offline do not use it
         // up.
         chosen.found.nodes = job.choose(chosen.found.nodes, pick);
@@ -154,7 +153,8 @@ impl JobRunPlan<'_> {
         let offer = if is_harmless {
             Offer::Never
         } else {
-            when_to_offer_resume_option(limit, has_gap || job.has_pending_nodes())
+            let has_gap = has_gap || !chosen.absent.is_empty() || job.has_pending_nodes();
+            when_to_offer_resume_option(limit, has_gap)
         };
         let run = Run { offer, is_playbook: false };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)

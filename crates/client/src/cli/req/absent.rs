@@ -3,11 +3,13 @@
 //! A list does not show the regions of its nodes. After the request, a node in a lost region would
 //! look like one that has acted without answering, and could never be asked again.
 
+use std::collections::BTreeSet;
+
 use antiphon_output::human;
 use antiphon_wire::Identity;
 
 use crate::cli::CommandError;
-use crate::cli::answering::{answering, mark_harmless};
+use crate::cli::answering::{alive, answering, mark_harmless};
 use crate::cli::discovery::Found;
 use crate::cli::reach::Purpose;
 use crate::cli::session::Session;
@@ -21,6 +23,9 @@ pub(super) struct Request<'a> {
     pub(super) purpose: Purpose<'a>,
     pub(super) batches: Option<Batches>,
     pub(super) job: &'a Job,
+    /// True with `--wait`, which pings each node in its turn.
+    pub(super) is_followed: bool,
+    pub(super) has_limit: bool,
 }
 
 /// Removes the nodes that were only named and answer no ping, and returns them. Does so with `--job`.
@@ -28,12 +33,10 @@ pub(super) struct Request<'a> {
 /// removes the nodes whose answers show that they are behind an export rule.
 pub(super) async fn take(
     found: &mut Found,
-    Request { purpose, batches, job }: Request<'_>,
+    Request { purpose, batches, job, is_followed, has_limit }: Request<'_>,
     session: &mut Session<'_>,
 ) -> Result<Vec<Identity>, CommandError> {
     let has_batches = batches.is_some_and(|batches| batches.size < found.nodes.len());
-    // With `--wait`, an offline node would hold its slot until the time limit for a run.
-    let has_slots = has_batches && session.client.options.wait;
     let may_ping = job.is_named_by_job_option() || found.is_listed || has_batches;
     if found.have_answered || found.nodes.is_empty() || !may_ping {
         return Ok(Vec::new());
@@ -44,20 +47,33 @@ pub(super) async fn take(
         Finding::Unanswered(_) | Finding::Unneeded => None,
     };
     let is_at_risk = |routes: &Judgement| routes.has_obstacle() || job.kind() == JobKind::Continued;
-    let spares_absent = job.is_named_by_job_option()
-        || has_slots
-        || (found.is_listed && routes.as_deref().is_some_and(is_at_risk));
+    let is_named = job.is_named_by_job_option();
     // Batches can only be held back for nodes whose answers have shown their regions.
     let has_far_region = |routes: &Judgement| routes.open_regions() != routes.local_regions();
-    let needs_regions = routes.as_deref().is_some_and(|routes| {
-        (has_batches && has_far_region(routes)) || !routes.excluded_regions().is_empty()
-    });
-    if !spares_absent && !needs_regions {
+    let (spares_absent, needs_regions) = if is_followed {
+        // A rollout finds its absent nodes itself, but those within a limit only one after another. A named
+        // job stores the regions of its nodes before the first request.
+        (is_named && has_limit, is_named)
+    } else {
+        let routes = routes.as_deref();
+        (
+            is_named || (found.is_listed && routes.is_some_and(is_at_risk)),
+            has_batches && routes.is_some_and(has_far_region),
+        )
+    };
+    let has_export_rule = routes.as_deref().is_some_and(|it| !it.excluded_regions().is_empty());
+    if !spares_absent && !needs_regions && !has_export_rule {
         return Ok(Vec::new());
     }
+    let ping = (!is_followed).then_some(("rpcutil", "ping"));
+    let pinged = if is_followed {
+        let alive = alive(&found.nodes, purpose, session.client).await.map(BTreeSet::from_iter);
+        alive.ok().map(|alive| found.nodes.iter().cloned().partition(|node| alive.contains(node)))
+    } else {
+        answering(found.nodes.clone(), purpose.collective, session).await.ok()
+    };
     // A signing service may refuse the ping, and still allow the action.
-    let pinged = answering(found.nodes.clone(), purpose.collective, session).await;
-    let Ok((mut present, absent)) = pinged else { return Ok(Vec::new()) };
+    let Some((mut present, absent)) = pinged else { return Ok(Vec::new()) };
     found.reach.excluded = routes.as_ref().map(|routes| routes.excluded_regions());
     found.reach.leave_out_excluded(&mut present, purpose, session).await?;
     found.nodes.retain(|node| !found.reach.unexported.contains(node.as_str()));
@@ -65,7 +81,7 @@ pub(super) async fn take(
         return Ok(Vec::new());
     }
     if let Some(routes) = &routes
-        && !has_ping_arrived(routes, purpose, session.client).await?
+        && !has_ping_arrived(routes, Purpose { action: ping, ..purpose }, session.client).await?
     {
         return Ok(Vec::new());
     }
@@ -86,7 +102,7 @@ async fn has_ping_arrived(
     purpose: Purpose<'_>,
     client: &mut Client,
 ) -> Result<bool, CommandError> {
-    let intent = Purpose { action: Some(("rpcutil", "ping")), ..purpose }.intent(client);
+    let intent = purpose.intent(client);
     let audience = Audience::InRegions(routes.open_regions());
     let Finding::Judged(ping) = about_last_request(client, intent, audience).await? else {
         return Ok(false);

@@ -25,6 +25,7 @@ use crate::limit::Limit;
 use crate::options::Options;
 use crate::reach::{Audience, Guess};
 use crate::results::{Results, Stats};
+use crate::rollout::{RunLimits, followed_work};
 use crate::rpc::{Call, Gathered, Recipients, send_only};
 
 /// The agent whose requests are not stored as jobs, unless they have a name.
@@ -219,7 +220,13 @@ impl ReqArgs {
             return Ok(Vec::new());
         }
         let purpose = self.discovery.purpose(session.client, &plan.wanted);
-        let request = absent::Request { purpose, batches: self.batch.batches(), job };
+        let request = absent::Request {
+            purpose,
+            batches: self.batch.batches(),
+            job,
+            is_followed: plan.wait.is_some(),
+            has_limit: plan.limit.is_some(),
+        };
         let absent = absent::take(found, request, session).await?;
         job.leave_out_inapplicable(&found.reach.unexported, Reason::Unexported)?;
         if session.client.stop.is_cancelled() {
@@ -331,8 +338,21 @@ impl ReqArgs {
     }
 
     pub(super) fn reply_timeout(&self, plan: &Plan, client: &Client) -> Duration {
-        let listen = self.discovery.discovery_timeout.unwrap_or(client.config.discovery_timeout);
-        self.timeout.unwrap_or(listen.saturating_add(plan.ddl.timeout()))
+        let declared = plan.ddl.timeout();
+        let needed = match (plan.wait, followed_work(&self.agent, &self.action)) {
+            (Some(wait), _) => wait.work.reply_time(declared, &plan.data, wait.limits),
+            // The inputs may give a node more time than its agent declares.
+            (None, Some(work)) => {
+                work.reply_time(declared, &plan.data, RunLimits::default()).max(declared)
+            }
+            (None, None) => declared,
+        };
+        self.timeout.unwrap_or(self.listen_time(client).saturating_add(needed))
+    }
+
+    /// Returns the time in which nodes reply to a discovery.
+    pub(super) fn listen_time(&self, client: &Client) -> Duration {
+        self.discovery.discovery_timeout.unwrap_or(client.config.discovery_timeout)
     }
 
     /// Returns true if the output omits what the closing lines of a named job repeat.

@@ -17,8 +17,8 @@ use crate::client::Client;
 use crate::job::{Job, JobError, NodeResult, State};
 use crate::options::Options;
 use crate::rollout::{
-    Change, Driver, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, StopAt,
-    Window, followed_work,
+    Change, Driver, EarlierStart, FollowedWork, NO_PONG, Requests, ResultKind, RunLimits, Settings,
+    StopAt, Window, followed_work,
 };
 
 pub(super) const WAIT: &str = "--wait";
@@ -27,7 +27,7 @@ pub(super) const WAIT: &str = "--wait";
 #[derive(Clone, Copy)]
 pub(super) struct Wait {
     pub(super) work: &'static dyn FollowedWork,
-    limits: RunLimits,
+    pub(super) limits: RunLimits,
 }
 
 impl Wait {
@@ -42,13 +42,10 @@ impl Wait {
                 format!("works only with puppet runonce and shell run, not with {agent} {action}");
             return Err(CommandError::Option { option: WAIT, problem });
         };
-        let given =
-            [("--start-timeout", options.start_timeout), ("--run-timeout", options.run_timeout)];
-        if let Some((option, _)) = given.into_iter().find(|(_, limit)| limit.is_some())
-            && !work.runs_in_background()
-        {
-            let problem = "applies only to Puppet runs; to limit a command, give it the input timeout=SECONDS";
-            return Err(CommandError::Option { option, problem: problem.to_owned() });
+        if options.start_timeout.is_some() && !work.has_start_limit() {
+            let problem =
+                "applies only to Puppet runs; for a command, use --run-timeout".to_owned();
+            return Err(CommandError::Option { option: "--start-timeout", problem });
         }
         let default = RunLimits::default();
         let limits = RunLimits {
@@ -72,7 +69,10 @@ impl ReqArgs {
         let earlier = earlier_starts(&mut session.client.job);
         let settings = self.settings(plan, wait, &earlier, session.client);
         let nodes = std::mem::take(&mut chosen.found.nodes);
-        let window = Window::new(settings, nodes);
+        let mut window = Window::new(settings, nodes);
+        if chosen.found.have_answered {
+            window.on_discovered();
+        }
         let mut reserve = std::mem::take(&mut chosen.reserve).into_iter();
         let requests = Requests {
             agent: &self.agent,
@@ -94,6 +94,7 @@ impl ReqArgs {
         }
         drop(screen);
         let end = driver.close(session.client).await;
+        chosen.absent.extend(end.window.missed().cloned());
         let verdict = self.report(plan, &end, started, chosen, session).await?;
         end.error.map_or(Ok(verdict), |error| Err(error.into()))
     }
@@ -117,7 +118,8 @@ impl ReqArgs {
             batches: self.batch.batches(),
             stop_at,
             reply_timeout: self.reply_timeout(plan, client),
-            limits: wait.work.limits(wait.limits, &plan.data, plan.ddl.timeout()),
+            ping_timeout: self.listen_time(client),
+            limits: wait.limits,
             is_strict: client.is_strict,
         }
     }
@@ -131,13 +133,22 @@ fn earlier_starts(job: &mut Job) -> Vec<EarlierStart> {
 }
 
 /// Writes changes to the job, and waits until they are on the disk. Returns the number of places within
-/// `--limit` that disabled nodes have given back.
+/// `--limit` that disabled and missed nodes have given back.
 fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobError> {
     let mut freed = 0;
     for (node, change) in changes {
         let (state, message) = match change {
             Change::Running(acceptance) => {
                 job.set_running(node, acceptance.clone());
+                continue;
+            }
+            Change::LastReply(at) => {
+                job.set_last_reply(node, *at);
+                continue;
+            }
+            Change::Missed => {
+                job.set_missed(node, NO_PONG);
+                freed += usize::from(!job.progress().was_asked(node));
                 continue;
             }
             Change::Busy => (State::Missed, "another Puppet run was in progress".to_owned()),

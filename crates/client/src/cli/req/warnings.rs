@@ -28,6 +28,12 @@ pub(super) fn before_request(request: &ReqArgs, libraries: &[PathBuf], console: 
         console.warn(&warning);
     }
     let Ok(action) = loaded.ddl.action(&request.action) else { return };
+    let work = followed_work(&request.agent, &request.action);
+    if let Some(advice) =
+        work.and_then(|work| work.advice_on_inputs(&action.inputs(&request.inputs).ok()?))
+    {
+        console.say(&format!("note: {advice}"));
+    }
     for (name, last) in conflicting_inputs(action, &request.inputs) {
         console.warn(&format!(
             "input {name:?} is given more than once; only its last value, {last:?}, is sent"

@@ -1,7 +1,7 @@
 //! Runs an action step with `follow: true`, by the same rule as `req --wait`.
 //!
-//! The journal gets each node's start before the request is sent, and again with the node's own time. After a
-//! crash, the state machine repeats the request with the same id. Nodes that have a start for that id are
+//! The journal gets each node's start before the request is sent, and again when the node has accepted or
+//! refused it. After a crash, the state machine repeats the request with the same id. Nodes that have a start for that id are
 //! then only followed, and never started again.
 
 use std::collections::BTreeMap;
@@ -18,8 +18,8 @@ use crate::ddl::AgentDdl;
 use crate::job::Start;
 use crate::playbook::collective::by_collective;
 use crate::rollout::{
-    self, Change, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, Window,
-    WorkResult,
+    self, Change, EarlierStart, FollowedWork, NO_PONG, Requests, ResultKind, RunLimits, Settings,
+    Window, WorkResult,
 };
 
 /// The time before the step's timeout at which the remaining nodes get their results. At the timeout itself,
@@ -49,7 +49,11 @@ impl JournaledStarts {
             if last.ask.replace(ask) != Some(ask) {
                 last.starts.clear();
             }
-            last.starts.insert(node, start);
+            if start.is_null() {
+                last.starts.remove(&node);
+            } else {
+                last.starts.insert(node, start);
+            }
         }
         last
     }
@@ -84,25 +88,19 @@ impl Driver {
         let settings = followed.settings(asked.timeout, client);
         let (mut fresh, mut earlier, mut starts) = (Vec::new(), Vec::new(), BTreeMap::new());
         for node in collectives.keys() {
-            let journaled = self.earlier_starts.of(asked.id, node);
-            let start = journaled.clone().unwrap_or_else(Start::now);
-            starts.insert(node, start.clone());
-            if journaled.is_some() {
-                earlier.push(EarlierStart { node: node.clone(), start, is_silent: false });
-                continue;
+            match self.earlier_starts.of(asked.id, node) {
+                Some(start) => {
+                    starts.insert(node.clone(), start.clone());
+                    earlier.push(EarlierStart { node: node.clone(), start, is_silent: false });
+                }
+                None => fresh.push(node.clone()),
             }
-            // A shell command cannot be found again, so its step decides about it with `after_crash`.
-            if followed.work.runs_in_background() {
-                self.write_start(asked.id, node, start)?;
-            }
-            fresh.push(node.clone());
         }
-        self.journal.sync()?;
         let mut rollout = rollout::Driver::new(Window::new(settings, fresh), earlier, requests);
 
         let until = self.next_deadline();
         let mut next_look = self.now();
-        // Neither `undo` nor the next batch may begin while a silent node may still be running Puppet.
+        // Neither `undo` nor the next batch may begin while a silent node may still be at work.
         let is_open = |rollout: &rollout::Driver<'_>| {
             !rollout.is_over() || (rollout.window.has_nodes_at_work() && !rollout.has_failed())
         };
@@ -116,21 +114,16 @@ impl Driver {
             let step = rollout.step(client).await;
             step.warnings.iter().for_each(|warning| self.warn(warning, watcher));
             for (node, change) in &step.changes {
-                match change {
-                    Change::Running(acceptance) => {
-                        let Some(start) = starts.get(node) else { continue };
-                        self.write_start(
-                            asked.id,
-                            node,
-                            Start { acceptance: Some(acceptance.clone()), ..*start },
-                        )?;
-                    }
-                    Change::Result(result) if !result.kind.is_open() => {
-                        self.enter(asked.id, node, answer(result), watcher)?;
-                    }
-                    // An unknown result may still be replaced, as long as the node is followed.
-                    Change::Result(_) | Change::Busy => {}
+                self.store_change(asked.id, node, change, &starts, watcher)?;
+            }
+            // Other work cannot be found again, so its step decides about it with `after_crash`.
+            if followed.work.runs_in_background() && !step.starting.is_empty() {
+                for node in step.starting {
+                    let start = Start::now();
+                    self.write_start(asked.id, &node, Some(&start))?;
+                    starts.insert(node, start);
                 }
+                self.journal.sync()?;
             }
         }
         let end = rollout.close(client).await;
@@ -142,15 +135,43 @@ impl Driver {
         if let Some(error) = end.error {
             return Err(error.into());
         }
-        let reason =
-            if self.is_stopping { "the playbook was stopped" } else { "busy with another run" };
-        for (node, answer) in last_answers(&end.window, reason) {
+        for (node, answer) in last_answers(&end.window, self.is_stopping) {
             self.enter(asked.id, node, answer, watcher)?;
         }
         Ok(())
     }
 
-    fn write_start(&mut self, ask: AskId, node: &Identity, start: Start) -> Result<(), DriveError> {
+    fn store_change(
+        &mut self,
+        ask: AskId,
+        node: &Identity,
+        change: &Change,
+        starts: &BTreeMap<Identity, Start>,
+        watcher: &mut dyn Watcher,
+    ) -> Result<(), DriveError> {
+        match change {
+            Change::Running(acceptance) => {
+                let Some(start) = starts.get(node) else { return Ok(()) };
+                let start = Start { acceptance: Some(acceptance.clone()), ..*start };
+                self.write_start(ask, node, Some(&start))
+            }
+            Change::Busy => self.write_start(ask, node, None),
+            Change::Missed => self.enter(ask, node, absent_answer(NO_PONG), watcher),
+            Change::Result(result) if !result.kind.is_open() => {
+                self.enter(ask, node, answer(result), watcher)
+            }
+            // An unknown result may still be replaced, as long as the node is followed.
+            Change::Result(_) | Change::LastReply(_) => Ok(()),
+        }
+    }
+
+    /// Adds the start of a node to the journal. `None` shows that the node has refused the request.
+    fn write_start(
+        &mut self,
+        ask: AskId,
+        node: &Identity,
+        start: Option<&Start>,
+    ) -> Result<(), DriveError> {
         let record = Record::Started { ask, node: node.as_str().into(), start: json!(start) };
         Ok(self.journal.write(&record)?)
     }
@@ -167,8 +188,10 @@ impl Driver {
 
 impl FollowedAction<'_> {
     fn settings(&self, step_timeout: Duration, client: &Client) -> Settings {
+        let limits = RunLimits { end: step_timeout, ..RunLimits::default() };
         let reply_timeout = if self.work.runs_in_background() {
-            self.ddl.timeout() + client.config.discovery_timeout
+            self.work.reply_time(self.ddl.timeout(), &self.inputs, limits)
+                + client.config.discovery_timeout
         } else {
             step_timeout
         };
@@ -178,19 +201,37 @@ impl FollowedAction<'_> {
             batches: None,
             stop_at: None,
             reply_timeout,
-            limits: RunLimits { end: step_timeout, ..RunLimits::default() },
+            ping_timeout: client.config.discovery_timeout,
+            limits,
             is_strict: client.is_strict,
         }
     }
 }
 
-/// Returns the answers for the nodes that have no final result. `reason` is why some have not started.
-fn last_answers<'w>(window: &'w Window, reason: &str) -> Vec<(&'w Identity, Answer)> {
+/// Returns the answers for the nodes that have no final result.
+fn last_answers(window: &Window, is_stopping: bool) -> Vec<(&Identity, Answer)> {
     let open = window.results().filter(|(_, result)| result.kind.is_open());
-    let message = format!("not run: {reason}");
-    let not_run = Answer { status: 1, message, ..Answer::default() };
     let open = open.map(|(node, result)| (node, answer(&result)));
-    open.chain(window.waiting().map(|node| (node, not_run.clone()))).collect()
+    let unstarted = window.waiting().map(|node| {
+        let answer = if is_stopping {
+            not_run_answer("the playbook was stopped")
+        } else if window.was_busy(node) {
+            not_run_answer("busy with another run")
+        } else {
+            absent_answer("no reply to a ping within the step's timeout")
+        };
+        (node, answer)
+    });
+    open.chain(unstarted).collect()
+}
+
+fn not_run_answer(reason: &str) -> Answer {
+    Answer { status: 1, message: format!("not run: {reason}"), ..Answer::default() }
+}
+
+/// Returns the answer for a node that was not sent the request, because it is offline.
+fn absent_answer(reason: &str) -> Answer {
+    Answer { is_absent: true, ..not_run_answer(reason) }
 }
 
 /// Returns a result as steps see it. A node whose run may be in progress lacks a result, so that `retry`

@@ -14,8 +14,12 @@ use crate::cli::session::Session;
 use crate::cli::view::View;
 use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
-use crate::rollout::{End, FollowedWork, NodeResults, WorkResult};
+use crate::rollout::{End, FollowedWork, NodeResults, Window, WorkResult};
 use crate::rpc::Gathered;
+use crate::text::some_nodes;
+
+/// The maximum number of nodes to name in a warning.
+const NAMED: usize = 100;
 
 impl ReqArgs {
     /// Prints the results, and returns the verdict on the nodes.
@@ -52,6 +56,7 @@ impl ReqArgs {
         for warning in settings.work.warnings(&results, settings) {
             session.console.warn(&warning);
         }
+        unstarted_warnings(&end.window).for_each(|warning| session.console.warn(&warning));
 
         let has_replied =
             |(node, _): &(&Identity, Cow<'_, WorkResult>)| end.window.has_replied(node);
@@ -104,4 +109,21 @@ impl ReqArgs {
         }
         View::of_action(&options, self.format, &self.agent, &plan.action)
     }
+}
+
+/// Returns the warnings about nodes that have not got the request, although nothing has stopped the rollout.
+fn unstarted_warnings(window: &Window) -> impl Iterator<Item = String> {
+    let missed = some_nodes(window.missed().map(Identity::as_str), NAMED);
+    let blocking = some_nodes(window.blocking().map(Identity::as_str), NAMED);
+    let warnings = [
+        (!missed.is_empty()).then(|| {
+            format!("missed these nodes, which did not reply to two pings and were not sent the request: {missed}")
+        }),
+        (!blocking.is_empty()).then(|| {
+            format!(
+                "no further node was started, because these nodes may still be at work, and fill the batch: {blocking}. A later run of this job continues once they have finished or reached their time limit. To free their places now, check them, and then use antiphon jobs retry or antiphon jobs dismiss"
+            )
+        }),
+    ];
+    warnings.into_iter().flatten()
 }

@@ -67,7 +67,8 @@ impl Drop for Screen {
     }
 }
 
-fn counts(Tally { waiting, running, done, failed, unknown, .. }: Tally) -> String {
+fn counts(Tally { waiting, running, done, failed, unknown, missed, .. }: Tally) -> String {
     let unknown = if unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
-    format!("{waiting} waiting, {running} running, {done} done, {failed} failed{unknown}")
+    let missed = if missed > 0 { format!(", {missed} missed") } else { String::new() };
+    format!("{waiting} waiting, {running} running, {done} done, {failed} failed{unknown}{missed}")
 }
