@@ -2,7 +2,8 @@
 //!
 //! A reply to `puppet runonce` only shows that the node has accepted the request. To learn whether the run
 //! has succeeded, the client must poll the node until the run has ended. The reply to `shell run` comes at
-//! the end, but reports success whatever the command's exit code was.
+//! the end, but reports success whatever the command's exit code was. A longer command needs `shell start`,
+//! and polls like a Puppet run.
 //!
 //! | module | job |
 //! |---|---|
@@ -31,6 +32,7 @@ pub(crate) fn followed_work(agent: &str, action: &str) -> Option<&'static dyn Fo
     match (agent, action) {
         ("puppet", "runonce") => Some(&puppet::PuppetRun),
         ("shell", "run") => Some(&shell::run::ShellRun),
+        ("shell", "start") => Some(&shell::start::ShellStart),
         _ => None,
     }
 }

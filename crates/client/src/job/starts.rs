@@ -39,6 +39,10 @@ pub(crate) struct Start {
 #[serde(untagged)]
 pub(crate) enum Acceptance {
     PuppetRun(AcceptedRun),
+    /// A command of `shell start`.
+    Command {
+        handle: String,
+    },
 }
 
 /// The facts by which the Puppet run that a node has accepted is recognised.

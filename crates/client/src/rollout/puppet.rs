@@ -78,7 +78,7 @@ impl FollowedWork for PuppetRun {
     }
 
     fn watch(&self, sent_at: Duration, acceptance: Acceptance) -> Option<Box<dyn Watch>> {
-        let Acceptance::PuppetRun(run) = acceptance;
+        let Acceptance::PuppetRun(run) = acceptance else { return None };
         Some(Box::new(RunWatch::new(sent_at, run)))
     }
 

@@ -38,8 +38,9 @@ impl Wait {
         }
         let ReqArgs { agent, action, .. } = request;
         let Some(work) = followed_work(agent, action) else {
-            let problem =
-                format!("works only with puppet runonce and shell run, not with {agent} {action}");
+            let problem = format!(
+                "works only with puppet runonce, shell start and shell run, not with {agent} {action}"
+            );
             return Err(CommandError::Option { option: WAIT, problem });
         };
         if options.start_timeout.is_some() && !work.has_start_limit() {

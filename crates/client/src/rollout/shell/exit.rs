@@ -10,6 +10,8 @@ pub(super) enum Exit {
     Code(i64),
     /// The agent has ended the command after its `timeout`.
     TimedOut,
+    /// The signal with this number has ended the command.
+    Signal(i64),
     /// The agent reports no exit code.
     Killed,
 }
@@ -19,6 +21,7 @@ pub(super) fn judge(exit: Exit, outputs: Map<String, Value>) -> WorkResult {
     let (kind, message) = match exit {
         Exit::Code(0) => (ResultKind::Succeeded, String::new()),
         Exit::Code(code) => (ResultKind::Failed, format!("exit code {code}")),
+        Exit::Signal(signal) => (ResultKind::Failed, format!("ended by signal {signal}")),
         Exit::TimedOut => (ResultKind::Failed, "the command timed out".to_owned()),
         Exit::Killed => (ResultKind::Failed, "the command was killed".to_owned()),
     };
