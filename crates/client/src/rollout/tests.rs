@@ -1,6 +1,9 @@
 //! Tests of the window and the watch, without a broker.
 
+mod absence;
+mod commands;
 mod fleet;
+mod machine;
 mod properties;
 mod recordings;
 
@@ -12,8 +15,8 @@ use serde_json::{Value, json};
 use super::puppet::PuppetRun;
 use super::puppet::watch::PuppetPoll;
 use super::shell::run::ShellRun;
+use super::shell::start::ShellStart;
 use super::watch::Poll;
-use super::work::StartOutcome;
 use super::*;
 use crate::job::{Acceptance, AcceptedRun, Start};
 use crate::results::{RpcReply, Status};
@@ -28,6 +31,7 @@ fn settings(slots: Option<usize>) -> Settings {
         batches: slots.map(|size| Batches { size, pause: SECOND }),
         stop_at: None,
         reply_timeout: 22 * SECOND,
+        ping_timeout: 2 * SECOND,
         limits: RunLimits::default(),
         is_strict: false,
     }
@@ -48,30 +52,67 @@ fn reply(node: &Identity, status: u8, message: &str, data: &Value) -> RpcReply {
     }
 }
 
+/// A request to a node.
+#[derive(Clone, Debug, PartialEq)]
+enum Request {
+    Ping,
+    Start,
+    Poll(Poll),
+}
+
 /// Runs a window to its end, second by second. `answer` replies to each request at once, or loses it.
-/// Its second argument is `None` for the start. Returns the time of the end.
-fn run(
+/// Returns the time of the end.
+fn drive(
     window: &mut Window,
     mut now: Duration,
-    mut answer: impl FnMut(&Identity, Option<PuppetPoll>, Duration) -> Option<RpcReply>,
+    mut answer: impl FnMut(&Identity, &Request, Duration) -> Option<RpcReply>,
 ) -> Duration {
+    let mut ignored = Vec::<(Identity, Duration)>::new();
     while !window.is_over() {
         assert!(now < 100_000 * SECOND, "{window:?}");
         window.advance(now);
+        for (node, at) in ignored.extract_if(.., |(_, at)| *at + 2 * SECOND <= now) {
+            if window.awaits_pong(&node, at) {
+                window.on_ping_timeout(&node, now);
+            }
+        }
+        for node in window.take_pings(now) {
+            match answer(&node, &Request::Ping, now) {
+                Some(_) => window.on_pong(&node, now),
+                None => ignored.push((node, now)),
+            }
+        }
         let nodes = window.startable();
         window.on_sent(&nodes, now);
         for node in &nodes {
-            answer(node, None, now).inspect(|reply| window.on_start_reply(node, reply, now));
+            answer(node, &Request::Start, now).inspect(|it| window.on_start_reply(node, it, now));
         }
         for (poll, nodes) in window.take_polls(now) {
             for node in &nodes {
-                answer(node, Some(puppet_poll(&poll)), now)
+                answer(node, &Request::Poll(poll.clone()), now)
                     .inspect(|it| window.on_poll_reply(node, it, now, now));
             }
         }
         now += SECOND;
     }
     now
+}
+
+/// Does the same with nodes that reply to every ping. The second argument of `answer` is `None` for the start.
+fn run(
+    window: &mut Window,
+    now: Duration,
+    mut answer: impl FnMut(&Identity, Option<PuppetPoll>, Duration) -> Option<RpcReply>,
+) -> Duration {
+    drive(window, now, |node, request, now| match request {
+        Request::Ping => Some(pong(node)),
+        Request::Start => answer(node, None, now),
+        Request::Poll(poll) => answer(node, Some(puppet_poll(poll)), now),
+    })
+}
+
+fn pong(node: &Identity) -> RpcReply {
+    reply(node, 0, "OK", &json!({}))
 }
 
 fn puppet_poll(poll: &Poll) -> PuppetPoll {
@@ -175,7 +216,7 @@ fn node_that_stays_busy_holds_no_slot_and_is_not_run() {
 #[test]
 fn unanswered_node_of_an_earlier_command_keeps_its_slot_until_its_limit() {
     let mut window = Window::new(settings(Some(1)), vec![name("b")]);
-    let start = Start { sent_ms: 0, acceptance: None };
+    let start = Start::at(0);
     window.resume(EarlierStart { node: name("a"), start, is_silent: true }, 1000 * SECOND);
     assert!(window.is_stalled());
     let mut requests = Vec::new();
@@ -198,7 +239,7 @@ fn result_that_is_fetched_long_after_the_limit_counts_and_names_a_later_run() {
             splay_seconds: 0,
             has_appeared: false,
         }));
-        let start = Start { sent_ms: 0, acceptance };
+        let start = Start { acceptance, ..Start::at(0) };
         window.resume(EarlierStart { node: name("a"), start, is_silent: true }, 9000 * SECOND);
         let mut is_first = true;
 
@@ -211,22 +252,6 @@ fn result_that_is_fetched_long_after_the_limit_counts_and_names_a_later_run() {
     }
 }
 
-#[test]
-fn shell_command_succeeds_only_with_exit_code_zero() {
-    for (status, data, message) in [
-        (0, json!({"success": true, "exitcode": 0}), ""),
-        (0, json!({"success": true, "exitcode": 3}), "exit code 3"),
-        (0, json!({"success": false, "exitcode": 0}), "the command timed out"),
-        (0, json!({"success": true, "exitcode": null}), "the command was killed"),
-        (1, json!({}), "denied"),
-    ] {
-        let outcome =
-            ShellRun.read_start_reply(&reply(&name("a"), status, "denied", &data), &settings(None));
-        let StartOutcome::Ended(result) = outcome else { panic!("{outcome:?}") };
-        assert_eq!((result.kind.is_done(), result.message.as_str()), (message.is_empty(), message));
-    }
-}
-
 /// Returns the result that a later command gets for a node that has accepted a run at second 500.
 fn fetch(has_appeared: bool, data: &Value) -> WorkResult {
     let mut window = Window::new(settings(None), Vec::new());
@@ -235,7 +260,7 @@ fn fetch(has_appeared: bool, data: &Value) -> WorkResult {
         splay_seconds: 0,
         has_appeared,
     }));
-    let start = Start { sent_ms: 0, acceptance };
+    let start = Start { acceptance, ..Start::at(0) };
     window.resume(EarlierStart { node: name("a"), start, is_silent: false }, 9000 * SECOND);
     run(&mut window, 9000 * SECOND, |node, _, _| Some(reply(node, 0, "OK", data)));
     only_result(&window)
@@ -275,30 +300,18 @@ fn node_cannot_extend_its_time_limit_without_end() {
 }
 
 #[test]
-fn shell_command_keeps_its_slot_beyond_a_short_timeout() {
-    let limits = ShellRun.limits(RunLimits::default(), &Default::default(), 180 * SECOND);
-    let settings = Settings { work: &ShellRun, limits, ..settings(Some(1)) };
-    let mut window = Window::new(settings, vec![name("a"), name("b")]);
-    let mut starts = Vec::new();
-
-    run(&mut window, Duration::ZERO, |_, _, now| {
-        starts.push(now.as_secs());
-        None
-    });
-
-    assert_eq!(starts, [0, 181]);
-}
-
-#[test]
 fn second_machine_with_the_same_name_is_not_hidden() {
-    for work in [&PuppetRun as &dyn FollowedWork, &ShellRun] {
+    for work in [&PuppetRun as &dyn FollowedWork, &ShellRun, &ShellStart] {
         let (node, mut window) =
             (name("a"), Window::new(Settings { work, ..settings(None) }, vec![name("a")]));
-        let exit = |code: u8| reply(&node, 0, "OK", &json!({"initiated_at": 1, "exitcode": code}));
+        let exit = |code: u8| {
+            reply(&node, 0, "OK", &json!({"initiated_at": 1, "handle": "h", "exitcode": code}))
+        };
+        window.on_discovered();
         window.on_sent(&window.startable(), Duration::ZERO);
 
         window.on_start_reply(&node, &exit(0), SECOND);
-        window.on_repeated_reply(&node, &exit(1), Duration::ZERO);
+        window.on_repeated_reply(&node, &exit(1));
 
         assert!(window.is_over() && only_result(&window).kind.counts_towards_stop());
     }

@@ -12,7 +12,7 @@ use crate::results::RpcReply;
 use crate::rollout::result::NOTE;
 
 /// An offset for which the agent returns no output.
-pub(super) const BEYOND_THE_END: u64 = 1 << 40;
+pub(in crate::rollout) const BEYOND_THE_END: u64 = 1 << 40;
 /// The length of the longest output whose end is found.
 const LENGTH_MAX: u64 = 1 << 30;
 /// The length from which a text may have been cut by Antiphon's node, which returns 512 KiB.

@@ -3,27 +3,34 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use super::fleet::{Fleet, Machine, Stored};
+use super::fleet::{Fleet, Stored};
+use super::machine::{Kind, Machine};
 use super::*;
 
 fn seconds(fleet: &mut Fleet, from: u64, to: u64) -> Duration {
     Duration::from_secs(from + fleet.below(to - from + 1))
 }
 
-/// Returns a fleet with slow, busy, silent, disabled and failing nodes.
-fn troubled_fleet(seed: u64) -> Fleet {
-    let mut fleet = Fleet::new(seed);
+/// Returns a fleet with slow, busy, silent, refusing and failing nodes, which leave and return.
+fn troubled_fleet(kind: Kind, seed: u64) -> Fleet {
+    let mut fleet = Fleet::new(kind, seed);
     fleet.loss_percent = [0, 5, 20][usize::try_from(seed % 3).unwrap()];
     for _ in 0..12 {
         let run_time = seconds(&mut fleet, 1, 60);
-        let plain = Machine { run_time, clock_ahead: fleet.below(100_000), ..Machine::default() };
+        let absences = (0..fleet.below(3)).map(|_| {
+            let begin = Duration::from_millis(fleet.below(400_000));
+            begin..begin + seconds(&mut fleet, 1, 200)
+        });
+        let absences = absences.collect();
+        let plain =
+            Machine { run_time, absences, clock_ahead: fleet.below(100_000), ..Machine::default() };
         let machine = match fleet.below(10) {
             0 => Machine { run_time: seconds(&mut fleet, 300, 600), ..plain },
             1 => Machine { busy_until: seconds(&mut fleet, 1, 400), ..plain },
             2 => {
                 Machine { silence: seconds(&mut fleet, 10, 3000), run_time: 10 * run_time, ..plain }
             }
-            3 => Machine { is_disabled: true, ..plain },
+            3 => Machine { refuses: true, ..plain },
             4 => Machine { fails: true, ..plain },
             _ => plain,
         };
@@ -32,11 +39,11 @@ fn troubled_fleet(seed: u64) -> Fleet {
     fleet
 }
 
-#[test]
-fn no_node_starts_twice_and_the_window_holds_through_losses_and_crashes() {
-    let mut ended = 0;
+/// Runs commands that crash at random times, and then some that end, in fleets of all kinds of trouble.
+fn check_invariants(kind: Kind) {
+    let (mut ended, mut missed) = (0, 0);
     for seed in 0..90 {
-        let mut fleet = troubled_fleet(seed);
+        let mut fleet = troubled_fleet(kind, seed);
         let slots = usize::try_from(1 + fleet.below(4)).unwrap();
         let allowed = (seed % 2 == 0).then(|| usize::try_from(fleet.below(4)).unwrap());
 
@@ -46,34 +53,51 @@ fn no_node_starts_twice_and_the_window_holds_through_losses_and_crashes() {
             let pause = seconds(&mut fleet, 0, 60);
             fleet.pause(pause);
         }
-        fleet.run(slots, allowed, Duration::MAX);
+        let is_stopped = |fleet: &Fleet| allowed.is_some_and(|allowed| fleet.failures() > allowed);
+        for run in 0.. {
+            fleet.run(slots, allowed, Duration::MAX);
+            if is_stopped(&fleet) || fleet.job.len() == fleet.machines.len() {
+                break;
+            }
+            assert!(run < 50, "seed {seed}: reruns do not reach all nodes");
+            fleet.pause(700 * SECOND);
+        }
 
         assert!(fleet.most_at_work <= slots, "seed {seed}");
-        let is_stopped = allowed.is_some_and(|allowed| fleet.failures() > allowed);
         for (node, machine) in &fleet.machines {
             assert!(machine.starts.len() <= 1, "seed {seed}: {node}");
-            let truth = match machine {
-                Machine { is_disabled: true, .. } => ResultKind::Disabled,
-                Machine { starts, .. } if starts.is_empty() => ResultKind::NotRun,
-                Machine { fails: true, .. } => ResultKind::Failed,
-                Machine { .. } => ResultKind::Unchanged,
-            };
             match fleet.job.get(node) {
                 Some(Stored::Ended(kind)) => {
-                    assert_eq!(*kind, truth, "seed {seed}: {node}");
+                    assert_eq!(*kind, machine.truth(), "seed {seed}: {node}");
                     ended += 1;
                 }
                 Some(Stored::Open { is_silent, .. }) => assert!(is_silent, "seed {seed}: {node}"),
-                None => assert!(is_stopped && machine.starts.is_empty(), "seed {seed}: {node}"),
+                None => assert!(machine.starts.is_empty(), "seed {seed}: {node}"),
             }
         }
+        missed += fleet.missed;
     }
-    assert!(ended > 500, "only {ended} nodes got a result");
+    assert!(ended > 300 && missed > 10, "{ended} nodes got a result, and {missed} were missed");
+}
+
+#[test]
+fn puppet_starts_no_node_twice_and_keeps_the_window() {
+    check_invariants(Kind::Puppet);
+}
+
+#[test]
+fn shell_run_starts_no_node_twice_and_keeps_the_window() {
+    check_invariants(Kind::ShellRun);
+}
+
+#[test]
+fn shell_start_starts_no_node_twice_and_keeps_the_window() {
+    check_invariants(Kind::ShellStart);
 }
 
 #[test]
 fn large_fleet_without_a_batch_gets_every_result_at_a_hundred_polls_a_second() {
-    let mut fleet = Fleet::new(1);
+    let mut fleet = Fleet::new(Kind::Puppet, 1);
     (0..1000).for_each(|_| fleet.add(Machine { run_time: 20 * SECOND, ..Machine::default() }));
 
     fleet.run(1000, None, Duration::MAX);
@@ -94,7 +118,7 @@ fn without_any_delay(run_times: &[Duration], slots: usize) -> Duration {
 
 #[test]
 fn window_is_nearly_as_fast_as_a_schedule_without_any_delay() {
-    let mut fleet = Fleet::new(7);
+    let mut fleet = Fleet::new(Kind::Puppet, 7);
     let run_times: Vec<_> = (0..2000).map(|_| seconds(&mut fleet, 20, 200)).collect();
     run_times.iter().for_each(|&run_time| fleet.add(Machine { run_time, ..Machine::default() }));
 
