@@ -7,6 +7,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use antiphon_playbook::Count;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 const ALLOW_MISSING_REGIONS: &str = "allow-missing-regions";
@@ -16,6 +17,7 @@ const JOB: &str = "job";
 const FROM_JOB: &str = "from-job";
 const EXPIRES: &str = "expires";
 const STOP_AT: &str = "stop-at";
+const BATCH: &str = "batch";
 const WAIT: &str = "wait";
 const START_TIMEOUT: &str = "start-timeout";
 const RUN_TIMEOUT: &str = "run-timeout";
@@ -28,6 +30,8 @@ const SEARCHING: &[&str] =
     &["find", "req", "facts", "playbook plan", "playbook run", "tasks run", "tasks status"];
 /// The commands that run a job.
 const RUNNING: &[&str] = &["req", "tasks run", "playbook run"];
+/// The commands that have `--batch`.
+const BATCHING: &[&str] = &["req", "tasks run"];
 /// The commands that work on stored jobs or show stored runs, and connect to nothing. Those that act on a
 /// playbook run are not among them, because they choose the latest run of any fabric.
 const STORED: &[&str] = &[
@@ -50,6 +54,8 @@ pub struct Options {
     pub(crate) from_job: Option<String>,
     pub(crate) expires: Option<Duration>,
     pub(crate) stop_at: Option<String>,
+    /// The value of `--batch`, if it is a percentage.
+    pub(crate) batch_share: Option<Count>,
     pub(crate) wait: bool,
     pub(crate) start_timeout: Option<Duration>,
     pub(crate) run_timeout: Option<Duration>,
@@ -72,6 +78,7 @@ impl Options {
             from_job: values(matches, FROM_JOB).pop(),
             expires: values(matches, EXPIRES).pop(),
             stop_at: values(matches, STOP_AT).pop(),
+            batch_share: batch_share(matches),
             wait: values(matches, WAIT).contains(&true),
             start_timeout: values(matches, START_TIMEOUT).pop(),
             run_timeout: values(matches, RUN_TIMEOUT).pop(),
@@ -182,7 +189,14 @@ pub fn add_options(command: Command) -> Command {
     let declared = declared();
     let add = |command: Command, path: &str| {
         let own = declared.iter().filter(|(commands, _)| commands.contains(&path));
-        command.args(own.map(|(_, option)| option))
+        let command = command.args(own.map(|(_, option)| option));
+        if BATCHING.contains(&path) {
+            command.mut_args(
+                |arg| if arg.get_id() == BATCH { arg.value_parser(batch_size) } else { arg },
+            )
+        } else {
+            command
+        }
     };
     let name = command.get_name().to_owned();
     add(command, &name).mut_subcommands(|inner| {
@@ -202,6 +216,21 @@ fn flag(long: &'static str) -> Arg {
 /// Returns the values of an option, or none if the command does not have it.
 fn values<T: Clone + Send + Sync + 'static>(matches: &ArgMatches, long: &str) -> Vec<T> {
     matches.try_get_many(long).ok().flatten().into_iter().flatten().cloned().collect()
+}
+
+/// Parses `--batch` for its released field, which can only hold a number. It gets the smallest batch in place of
+/// a percentage, which [`batch_share`] reads.
+fn batch_size(text: &str) -> Result<usize, &'static str> {
+    match text.parse() {
+        Ok(Count::Nodes(size)) => Ok(size),
+        Ok(Count::Percent(1..)) => Ok(1),
+        Ok(Count::Percent(0)) | Err(_) => Err("expected a number of nodes, or 1% to 100%"),
+    }
+}
+
+fn batch_share(matches: &ArgMatches) -> Option<Count> {
+    let count = matches.try_get_raw(BATCH).ok()??.next_back()?.to_str()?.parse().ok()?;
+    matches!(count, Count::Percent(_)).then_some(count)
 }
 
 fn output_name(text: &str) -> Result<String, &'static str> {

@@ -289,7 +289,7 @@ pub(super) fn stop_at(batch: &BatchArgs, client: &Client) -> Result<Option<Count
     let count =
         text.parse().map_err(|problem| CommandError::Option { option: STOP_AT, problem })?;
     let continues_named_job = name.is_some() || except.iter().any(|path| has_chosen_name(path));
-    if !continues_named_job && batch.batches().is_none() {
+    if !continues_named_job && !batch.is_batched() {
         return Err(CommandError::Needs { needing: STOP_AT, missing: "--batch or --job" });
     }
     Ok(Some(count))

@@ -84,7 +84,7 @@ pub struct ReqArgs {
 /// The options that limit how many nodes are asked, and how many at once.
 #[derive(Clone, Debug, Default, Args)]
 pub struct BatchArgs {
-    /// Send the request to this many nodes at a time
+    /// Send the request to this many nodes at a time, such as 20 or 10%
     #[arg(long, value_name = "SIZE")]
     pub batch: Option<usize>,
     /// The pause between two batches, in seconds [default: 1]
@@ -195,8 +195,19 @@ impl BatchArgs {
         }
     }
 
-    pub(super) fn batches(&self) -> Option<Batches> {
-        let size = self.batch.filter(|size| *size > 0)?;
+    pub(super) fn is_batched(&self) -> bool {
+        self.batch.is_some_and(|size| size > 0)
+    }
+
+    /// Returns the batches for the nodes of the client's job.
+    pub(super) fn batches(&self, client: &Client) -> Option<Batches> {
+        self.batches_of(client.job.percent_base(), &client.options)
+    }
+
+    /// Returns the batches, if a percentage refers to this number of nodes.
+    pub(super) fn batches_of(&self, nodes: usize, options: &Options) -> Option<Batches> {
+        let given = self.batch.filter(|_| self.is_batched())?;
+        let size = options.batch_share.map_or(given, |share| share.of_at_least_one(nodes));
         Some(Batches { size, pause: self.batch_sleep.unwrap_or(Duration::from_secs(1)) })
     }
 }

@@ -37,9 +37,14 @@ impl Job {
         self.brakes.allowed_failures = match self.brakes.stop_at {
             None => return,
             Some(Count::Nodes(allowed)) => allowed,
-            Some(share) if self.has_user_chosen_name() => share.of(self.size()),
-            Some(share) => share.of(self.current.len()),
+            Some(share) => share.of(self.percent_base()),
         };
+    }
+
+    /// Returns the number of nodes to which the percentages of `--stop-at` and `--batch` refer. For a job with
+    /// a name, it stays the same from run to run.
+    pub(crate) fn percent_base(&self) -> usize {
+        if self.has_user_chosen_name() { self.size() } else { self.current.len() }
     }
 
     /// Returns the number of nodes in trouble, if it is more than `--stop-at` allows.

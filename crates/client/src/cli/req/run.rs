@@ -130,7 +130,7 @@ impl ReqArgs {
             return Err(CommandError::Option { option: "--show-if", problem });
         }
         let mut data = action.inputs(&self.inputs)?;
-        if let Some(wait) = wait.filter(|_| self.batch.batches().is_some()) {
+        if let Some(wait) = wait.filter(|_| self.batch.is_batched()) {
             wait.work.adapt_to_batch(&mut data);
         }
         Ok(Plan { view, data, wait, action, wanted, limit: self.batch.limit()?, ddl })
@@ -222,7 +222,7 @@ impl ReqArgs {
         let purpose = self.discovery.purpose(session.client, &plan.wanted);
         let request = absent::Request {
             purpose,
-            batches: self.batch.batches(),
+            batches: self.batch.batches_of(found.nodes.len(), &session.client.options),
             job,
             is_followed: plan.wait.is_some(),
             has_limit: plan.limit.is_some(),
@@ -332,7 +332,7 @@ impl ReqArgs {
             data: plan.data.clone(),
             collective: &plan.wanted.collective,
             nodes,
-            batches: self.batch.batches(),
+            batches: self.batch.batches(client),
             timeout: self.reply_timeout(plan, client),
         }
     }

@@ -116,7 +116,7 @@ impl ReqArgs {
         Settings {
             work: wait.work,
             inputs: plan.data.clone(),
-            batches: self.batch.batches(),
+            batches: self.batch.batches(client),
             stop_at,
             reply_timeout: self.reply_timeout(plan, client),
             ping_timeout: self.listen_time(client),

@@ -293,8 +293,8 @@ impl RunArgs {
         let outcomes = match self.background {
             true => tasks::start_all(session.client, run, nodes, &mut show).await,
             false => {
-                tasks::run_in_batches(session.client, run, nodes, self.batch.batches(), &mut show)
-                    .await
+                let batches = self.batch.batches(session.client);
+                tasks::run_in_batches(session.client, run, nodes, batches, &mut show).await
             }
         };
         bar.finish();
