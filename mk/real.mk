@@ -30,6 +30,9 @@ test-outdated: program ## test: Link with the oldest supported release, and refu
 soak-real: program ## test: Run real fabrics under load for minutes
 	$(WITH_NATS) && $(IGNORED) ::soak:: --test-threads 1
 
+test-rollouts: program ## test: Roll out Puppet while nodes stop and reboot, and a command of four minutes
+	$(WITH_NATS) && $(IGNORED) real::rollouts::
+
 # The profile of the tests under load. A given program needs no release build of the tests.
 TESTED = $(if $(ANTIPHON),test,$(PROFILE:dev=test))
 BUILD_TESTED = $(if $(ANTIPHON),true,$(CARGO) build $(COMMAND:test=$(TESTED)))

@@ -39,6 +39,7 @@ mod recommended;
 mod refused;
 mod regions;
 mod revocations;
+mod rollouts;
 mod services;
 mod shown;
 mod sick_hosts;

@@ -153,7 +153,7 @@ fn times_run(folder: &Path, node: &str, action: &str) -> usize {
     log.matches(&format!(r#""action":"{action}""#)).count()
 }
 
-fn section<'a>(config: &'a mut toml::Table, name: &str) -> &'a mut toml::Table {
+pub(super) fn section<'a>(config: &'a mut toml::Table, name: &str) -> &'a mut toml::Table {
     config.get_mut(name).and_then(toml::Value::as_table_mut).unwrap()
 }
 

@@ -155,7 +155,7 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
         (
             &["req"],
             flag(WAIT).conflicts_with("reply_to").help(
-                "For puppet runonce and shell run: count a node as done only when its run or command has succeeded. --batch then starts the next node as soon as one has finished",
+                "For puppet runonce, shell start and shell run: count a node as done only when its run or command has succeeded. --batch then starts the next node as soon as one has finished. Use shell start for long commands. With shell run, Choria's agent reports exit code 0 for a command that a signal has ended",
             ),
         ),
         (
@@ -167,7 +167,7 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
         (
             &["req"],
             option(RUN_TIMEOUT, "DURATION").value_parser(duration).requires(WAIT).help(
-                "How long a Puppet run may take, and how long to wait for a node that is busy with another run [default: 30m]",
+                "How long a Puppet run or a command may take before its result is unknown, and how long to wait for a node that is busy with another run. It kills nothing [default: 30m]",
             ),
         ),
         (&["req"], group.clone().conflicts_with_all(without_table)),

@@ -22,7 +22,7 @@ mod window;
 mod work;
 
 pub(crate) use driver::{Driver, End, Requests, Step};
-pub(crate) use result::{NO_PONG, NodeResults, RESULT, ResultKind, WorkResult};
+pub(crate) use result::{NodeResults, RESULT, ResultKind, WorkResult};
 pub(crate) use settings::{RunLimits, Settings, StopAt};
 pub(crate) use window::{Change, EarlierStart, SILENCE_MAX, Tally, Window};
 pub(crate) use work::FollowedWork;

@@ -25,14 +25,14 @@ pub enum Record {
     },
     /// A request that the driver is about to send, without secrets.
     Asked(Asked),
-    /// The start of a followed Puppet run on a node, by which the driver finds that run again after a
+    /// The start of followed work on a node, by which the driver finds that work again after a
     /// crash. A later record for the same request and node replaces it. The run itself ignores it.
     Started {
         /// The request.
         ask: AskId,
         /// The node.
         node: Name,
-        /// The driver's description of the start.
+        /// The driver's description of the start, or `null` once the node has refused the request.
         start: Value,
     },
 }

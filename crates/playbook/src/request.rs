@@ -69,11 +69,13 @@ impl Request {
     }
 
     /// Returns true for work that takes minutes, and that a resumed run can find again on its nodes instead
-    /// of repeating it: a task, or a followed Puppet run.
+    /// of repeating it: a task, or a followed Puppet run or `shell.start`.
     pub(crate) fn outlasts_its_reply(&self) -> bool {
         match self {
             Self::Task { .. } => true,
-            Self::Action { agent, follow, .. } => *follow && agent == "puppet",
+            Self::Action { agent, action, follow, .. } => {
+                *follow && (agent == "puppet" || action == "start")
+            }
             Self::Command { .. } | Self::Webhook { .. } => false,
         }
     }

@@ -101,6 +101,7 @@ GATE = [
     Step("test-deploy", Kind.WAITS, CHART, FABRIC, packs=True),
     Step("test-chart-site", Kind.WAITS, CHART | {Area.CHORIA}, (PACKAGE_PROGRAM, CHORIA), packs=True),
     # The longest come first, so that none of them is left to run alone at the end.
+    Step("test-rollouts", Kind.WAITS, WORKSPACE, RUST_FABRIC),
     Step("test-chaos", Kind.WAITS, {Area.CHAOS, Area.NETWORK}, FABRIC),
     Step("test-causes", Kind.WAITS, WORKSPACE, RUST_FABRIC),
     Step("test-network", Kind.WAITS, {Area.NETWORK}, FABRIC),

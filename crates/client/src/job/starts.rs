@@ -134,8 +134,8 @@ impl Job {
 
     /// Notes that a node was offline in its turn. The job then waits for it like for one that the search has
     /// missed.
-    pub(crate) fn set_missed(&mut self, node: &Identity, message: &str) {
-        self.set_hindrance(node, message);
+    pub(crate) fn set_missed(&mut self, node: &Identity) {
+        self.note(node.clone(), State::Missed.into());
         self.current.remove(node);
     }
 

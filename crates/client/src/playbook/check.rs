@@ -103,7 +103,11 @@ fn check_action(
     let action = &match followed_work(agent, action) {
         _ if !follow => described.clone(),
         Some(work) => work.with_result_outputs(described.clone()),
-        None => return Err("follow works only with puppet.runonce and shell.run".to_owned()),
+        None => {
+            return Err(
+                "follow works only with puppet.runonce, shell.start and shell.run".to_owned()
+            );
+        }
     };
     let expanded = request.expand(values);
     let secret = expanded.secret_inputs(&request.expand(masked));

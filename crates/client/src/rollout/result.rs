@@ -18,9 +18,6 @@ pub(crate) const NOTE: &str = "note";
 /// The message of a node that has not replied to the request itself.
 pub(super) const NO_REPLY: &str = "no reply to the request";
 
-/// The reason why a node is missed.
-pub(crate) const NO_PONG: &str = "no reply to two pings";
-
 /// The status of an action that has failed.
 const ABORTED: Status = Status(1);
 

@@ -1,8 +1,10 @@
 //! A command reports what it has missed, and `--except` finishes the job.
 
+mod absent;
 mod advice;
 mod amending;
 mod brakes;
+mod commands;
 mod following;
 mod grouped;
 mod holds;
@@ -35,6 +37,7 @@ use antiphon_client::{Client, Environment, Options, add_options, one_line};
 use antiphon_reach::Absence;
 use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind, RegionReport, Unasked};
 use clap::CommandFactory as _;
+use regex::{Captures, Regex};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::time::timeout;
@@ -123,6 +126,16 @@ impl Site {
             .as_str()
             .unwrap()
             .to_owned()
+    }
+
+    /// Changes a time in the file of a job. It is on the wall clock, which virtual time does not advance.
+    async fn set_stored_time(&self, job: &str, key: &str, change: impl Fn(u64) -> u64) {
+        let file = self.file_of(job).await;
+        let pattern = Regex::new(&format!(r#""{key}":(\d+)"#)).unwrap();
+        let changed =
+            |found: &Captures<'_>| format!(r#""{key}":{}"#, change(found[1].parse().unwrap()));
+        let stored = fs::read_to_string(&file).unwrap();
+        fs::write(file, &*pattern.replace_all(&stored, changed)).unwrap();
     }
 
     /// Starts nodes, and lists them as connected.

@@ -4,6 +4,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -13,6 +14,8 @@ use crate::support::ok;
 
 /// The time from the reply until Puppet applies a catalog.
 const START: Duration = Duration::from_secs(3);
+/// The handle of each command.
+const HANDLE: &str = "8e412c30-cd92-4335-badf-078f393e7b34";
 
 thread_local! {
     static NODES: RefCell<BTreeMap<String, PuppetNode>> = const { RefCell::new(BTreeMap::new()) };
@@ -22,7 +25,7 @@ thread_local! {
 #[derive(Clone, Debug)]
 pub(crate) struct PuppetNode {
     pub(crate) run_time: Duration,
-    /// True if its catalog does not compile, so that it applies the cached one.
+    /// True if its catalog does not compile, so that it applies the cached one, and its commands fail.
     pub(crate) is_broken: bool,
     pub(crate) lock: Option<&'static str>,
     /// True if its agent cannot return the log.
@@ -31,6 +34,10 @@ pub(crate) struct PuppetNode {
     pub(crate) busy_replies: usize,
     /// The actions that it runs without replying.
     pub(crate) silent_for: &'static [&'static str],
+    /// The times at which it gets no requests, counted from its creation. Its work continues.
+    pub(crate) offline: Range<Duration>,
+    /// True if its first run or command takes it offline for good.
+    pub(crate) dies: bool,
     /// The time and the inputs of each run.
     pub(crate) runs: Vec<(Instant, Value)>,
     pub(crate) logs_fetched: usize,
@@ -49,6 +56,8 @@ pub(crate) fn with<T>(name: &str, access: impl FnOnce(&mut PuppetNode) -> T) -> 
         lacks_log: false,
         busy_replies: 0,
         silent_for: &[],
+        offline: Duration::ZERO..Duration::ZERO,
+        dies: false,
         runs: Vec::new(),
         logs_fetched: 0,
         booted: Instant::now(),
@@ -63,6 +72,12 @@ pub(crate) fn runs<const N: usize>(names: [&str; N]) -> [usize; N] {
 
 /// Simulates a node with the agents `puppet` and `shell`.
 pub(crate) fn puppet_node(identity: &str, body: &Value) -> Vec<String> {
+    let is_offline = with(identity, |node| {
+        node.offline.contains(&node.booted.elapsed()) || (node.dies && !node.runs.is_empty())
+    });
+    if is_offline {
+        return Vec::new();
+    }
     let Some(action) = body["action"].as_str() else { return vec!["pong".to_owned()] };
     with(identity, |node| {
         let reply = match node.act(identity, action, &body["data"]) {
@@ -91,6 +106,12 @@ impl PuppetNode {
                 self.runs.push((now, inputs.clone()));
                 Ok(json!({"initiated_at": self.clock(now)}))
             }
+            "start" => {
+                self.runs.push((now, inputs.clone()));
+                Ok(json!({"handle": HANDLE}))
+            }
+            "status" if inputs["handle"] == HANDLE => Ok(self.command_status(inputs)),
+            "list" => Ok(json!({"jobs": {HANDLE: {"signal": if self.is_broken { 9 } else { 0 }}}})),
             "status" => Ok(json!({"applying": is_applying, "enabled": true, "lastrun": last_run})),
             "last_run_summary" if inputs["logs"] == true && self.lacks_log => {
                 Err("undefined method".to_owned())
@@ -105,6 +126,15 @@ impl PuppetNode {
             }
             _ => Ok(json!({})),
         }
+    }
+
+    /// Replies as Choria's agent does, which reports exit code 0 after a signal too.
+    fn command_status(&self, inputs: &Value) -> Value {
+        if self.runs.last().is_some_and(|(start, _)| start.elapsed() < self.run_time) {
+            return json!({"status": "running", "exitcode": null, "stdout": "", "stderr": ""});
+        }
+        let stdout = if inputs["stdout_offset"] == 0 { "upgraded\n" } else { "" };
+        json!({"status": "stopped", "exitcode": 0, "stdout": stdout, "stderr": ""})
     }
 
     fn summary(&mut self, name: &str, last_run: u64, with_log: bool) -> Value {

@@ -196,7 +196,7 @@ fn tries(reader: &mut Reader, table: &mut Table<'_>, step: &mut Step, place: Pla
             reader.problem(&field, message.to_owned());
         } else if matches!(&step.work, Work::Request(request) if request.outlasts_its_reply()) {
             let message =
-                "not needed with follow, because resume fetches the results of Puppet's runs";
+                "not needed with follow, because resume fetches the results from the nodes";
             reader.problem(&field, message.to_owned());
         }
     }

@@ -216,7 +216,7 @@ impl Asking {
     /// Decides about these nodes.
     pub(super) fn after_crash(&self, published: bool, decision: Option<Decision>) -> AfterCrash {
         // A node runs each task id only once, so a task can always be sent again with the same id.
-        // For a followed Puppet run, the driver recognises that id, and only fetches the result.
+        // For followed work, the driver recognises that id, and only fetches the result.
         if !published || self.request.outlasts_its_reply() {
             return AfterCrash::Again;
         }

@@ -17,8 +17,8 @@ use crate::client::Client;
 use crate::job::{Job, JobError, NodeResult, State};
 use crate::options::Options;
 use crate::rollout::{
-    Change, Driver, EarlierStart, FollowedWork, NO_PONG, Requests, ResultKind, RunLimits, Settings,
-    StopAt, Window, followed_work,
+    Change, Driver, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, StopAt,
+    Window, followed_work,
 };
 
 pub(super) const WAIT: &str = "--wait";
@@ -148,7 +148,7 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobErro
                 continue;
             }
             Change::Missed => {
-                job.set_missed(node, NO_PONG);
+                job.set_missed(node);
                 freed += usize::from(!job.progress().was_asked(node));
                 continue;
             }

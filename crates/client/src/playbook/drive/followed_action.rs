@@ -18,8 +18,8 @@ use crate::ddl::AgentDdl;
 use crate::job::Start;
 use crate::playbook::collective::by_collective;
 use crate::rollout::{
-    self, Change, EarlierStart, FollowedWork, NO_PONG, Requests, ResultKind, RunLimits, Settings,
-    Window, WorkResult,
+    self, Change, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, Window,
+    WorkResult,
 };
 
 /// The time before the step's timeout at which the remaining nodes get their results. At the timeout itself,
@@ -156,7 +156,9 @@ impl Driver {
                 self.write_start(ask, node, Some(&start))
             }
             Change::Busy => self.write_start(ask, node, None),
-            Change::Missed => self.enter(ask, node, absent_answer(NO_PONG), watcher),
+            Change::Missed => {
+                self.enter(ask, node, absent_answer("no reply to two pings"), watcher)
+            }
             Change::Result(result) if !result.kind.is_open() => {
                 self.enter(ask, node, answer(result), watcher)
             }

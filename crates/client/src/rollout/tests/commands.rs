@@ -100,7 +100,7 @@ fn every_recorded_start_gets_its_result() {
             replayed += 1;
         }
     }
-    assert_eq!(replayed, 54);
+    assert_eq!(replayed, 58);
 }
 
 #[test]

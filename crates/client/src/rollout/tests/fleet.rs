@@ -150,7 +150,9 @@ impl Fleet {
         let earlier = self.job.values().filter(has_failed).count();
         let stop_at = allowed.map(|allowed| StopAt { allowed, earlier });
         let waiting = self.machines.keys().filter(|node| !self.job.contains_key(*node));
-        let settings = Settings { work: self.kind.work(), stop_at, ..settings(Some(slots)) };
+        let reply_timeout = if self.kind == Kind::ShellRun { 182 * SECOND } else { 22 * SECOND };
+        let settings =
+            Settings { work: self.kind.work(), stop_at, reply_timeout, ..settings(Some(slots)) };
         let mut window = Window::new(settings, waiting.cloned().collect());
         for (node, stored) in &self.job {
             if let Stored::Open { start, is_silent } = stored.clone() {

@@ -2,9 +2,7 @@
 //! node out, unless its text says so, and the steps lead to a finished job.
 
 use std::collections::BTreeSet;
-use std::fs;
 
-use regex::Regex;
 use serde_json::Value;
 
 use super::undone::{ROLLOUT, STEPS};
@@ -117,10 +115,7 @@ impl Stopped {
         if self.messages.contains("To continue, raise the limit or remove it") {
             self.line = self.line.replace(" --limit 2", "");
         }
-        let file = self.site.file_of("x").await;
-        let expiry = Regex::new(r#""requests_expire_ms":\d+"#).unwrap();
-        let text = fs::read_to_string(&file).unwrap();
-        fs::write(file, &*expiry.replace_all(&text, r#""requests_expire_ms":0"#)).unwrap();
+        self.site.set_stored_time("x", "requests_expire_ms", |_| 0).await;
     }
 
     /// Returns the number of requests that may have changed each node.

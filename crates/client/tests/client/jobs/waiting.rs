@@ -12,8 +12,8 @@ use crate::puppet_nodes::{self, puppet_node, runs, with};
 use crate::support::Ended;
 
 const RUN: &str = "req puppet runonce --wait";
-const NODES: [&str; 4] = ["a", "b", "c.far.us", "d.far.us"];
-const SECOND: Duration = Duration::from_secs(1);
+pub(super) const NODES: [&str; 4] = ["a", "b", "c.far.us", "d.far.us"];
+pub(super) const SECOND: Duration = Duration::from_secs(1);
 
 impl Site {
     pub(super) async fn with_puppet() -> (Self, Switch) {
@@ -26,12 +26,12 @@ impl Site {
         (site, us)
     }
 
-    async fn roll_out(&self, options: &str) -> Ended {
+    pub(super) async fn roll_out(&self, options: &str) -> Ended {
         self.run_with_options(&format!("{RUN} {options}")).await
     }
 
     /// Runs a command line as at a terminal.
-    async fn watch(&self, line: &str) -> Ended {
+    pub(super) async fn watch(&self, line: &str) -> Ended {
         let home = self.home.path().to_str().unwrap();
         let variables =
             [("HOME", home), ("TERM", "xterm")].map(|(a, b)| (a.to_owned(), b.to_owned()));
@@ -40,11 +40,11 @@ impl Site {
     }
 }
 
-fn has_row(ended: &Ended, beginning: &str) -> bool {
+pub(super) fn has_row(ended: &Ended, beginning: &str) -> bool {
     rows(&ended.out).iter().any(|row| row.starts_with(beginning))
 }
 
-fn start_of(node: &str) -> tokio::time::Instant {
+pub(super) fn start_of(node: &str) -> tokio::time::Instant {
     with(node, |node| node.runs[0].0)
 }
 
@@ -291,10 +291,10 @@ async fn wait_is_refused_for_other_actions_and_is_part_of_the_job() {
     site.run_with_options("req puppet runonce --job plain --limit 1").await;
 
     for (line, expected) in [
-        ("req puppet status --wait", "only with puppet runonce and shell run"),
+        ("req puppet status --wait", "only with puppet runonce, shell start and shell run"),
         (
-            "req shell run command=x --wait --run-timeout 1m",
-            "--run-timeout: applies only to Puppet",
+            "req shell run command=x --wait --start-timeout 1m",
+            "--start-timeout: applies only to Puppet",
         ),
         ("req puppet runonce --job plain --wait", "not \"req puppet runonce --wait\""),
     ] {
@@ -351,4 +351,26 @@ async fn impossible_result_is_refused_before_any_run() {
         super::assert_refused(&ended, 64, "the results are changed, unchanged, pending, failed");
     }
     assert_eq!(runs(NODES), [0; 4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn batch_is_a_share_of_the_whole_job() {
+    let (site, _us) = Site::with_puppet().await;
+    site.roll_out("--job deploy --limit 1").await;
+
+    let ended = site.roll_out("--job deploy --batch 50%").await;
+
+    assert_eq!(ended.code(), 0, "{ended:?}");
+    assert!(start_of("c.far.us") - start_of("b") < SECOND);
+    assert!(start_of("d.far.us") - start_of("b") > 20 * SECOND);
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_share_is_a_batch_of_one_node_also_without_wait() {
+    let (site, _us) = Site::with_puppet().await;
+
+    let ended = site.run_with_options("req puppet runonce --batch 1% --batch-sleep 5").await;
+
+    assert_eq!(ended.code(), 0, "{ended:?}");
+    assert!(start_of("d.far.us") - start_of("a") >= 15 * SECOND);
 }
