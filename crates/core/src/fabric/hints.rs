@@ -9,8 +9,8 @@
 //! For example, a client in `eu` addresses `web7.us`. The filter of `us` matches, and that of `ap`
 //! does not, so only `us` gets the request.
 //!
-//! The invariant is that hints may save traffic, but must never keep a request from a connected
-//! node. Three rules ensure that:
+//! Hints can be outdated, and a filter can match by chance. Three rules keep such errors from losing
+//! a request:
 //!
 //! - Hints rule a region out only if they are *complete*, which means that a gateway there has
 //!   recently read the subscriptions of all its servers. A *reading* is one such poll of the
@@ -20,6 +20,11 @@
 //!   their hints (`gateway/message/prune.rs`).
 //! - If the filter of `us` matched by chance, its receipt reports that it lacks the node. The
 //!   request then goes to the regions that were left out (`gateway/message/fallback.rs`).
+//!
+//! A request can still miss a connected node in two cases. If that receipt is lost, there is no
+//! second attempt, and the request is in doubt. And if a node has moved from `us` to `ap` without a
+//! startup event, `us` confirms the node until its next reading. In both cases, the request's record
+//! names the regions that hints ruled out.
 //!
 //! [`local`] has the exact hints of our own region, and [`layout`] divides them into adverts.
 //! [`store`] has the advertised hints of all gateways. [`duplicates`] uses them to find node names
