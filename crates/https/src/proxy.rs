@@ -45,10 +45,16 @@ impl Proxies {
     fn new(http: &str, https: &str, exceptions: &str) -> Self {
         // The library applies `*` only to names, not to addresses.
         if exceptions.split(',').any(|exception| exception.trim() == "*") {
-            return Self(Matcher::builder().build());
+            return Self(Matcher::builder().build_lossy());
         }
         // The library knows `.example.net`, but not `*.example.net`.
-        Self(Matcher::builder().http(http).https(https).no(exceptions.replace("*.", ".")).build())
+        Self(
+            Matcher::builder()
+                .http(http)
+                .https(https)
+                .no(exceptions.replace("*.", "."))
+                .build_lossy(),
+        )
     }
 
     /// Returns the proxy for a URL. `None` if the server is reached directly.

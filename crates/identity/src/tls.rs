@@ -112,7 +112,10 @@ pub fn admin_client_config(credentials: &Credentials) -> Arc<ClientConfig> {
     Arc::new(config)
 }
 
-fn provider() -> Arc<CryptoProvider> {
+/// Returns the cryptography for every TLS connection of Antiphon.
+#[must_use]
+#[expect(deprecated, reason = "rustls's post-quantum provider needs aws-lc, and we use only ring")]
+pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 

@@ -57,7 +57,7 @@ impl Webhook<'_> {
 fn system_tls() -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    ClientConfig::builder_with_provider(antiphon_identity::tls::provider())
         .with_safe_default_protocol_versions()
         .expect("ring has cipher suites of TLS 1.2 and 1.3")
         .with_root_certificates(roots)

@@ -42,7 +42,7 @@ impl LinkVerifier {
             names: Arc::clone(names),
             subjects: trust.subjects(),
             rejected: RejectedPeer::default(),
-            algorithms: rustls::crypto::ring::default_provider().signature_verification_algorithms,
+            algorithms: super::provider().signature_verification_algorithms,
         }
     }
 

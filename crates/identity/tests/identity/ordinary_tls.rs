@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use antiphon_identity::tls::{
     RejectedPeer, admin_client_config, admin_server_config, broker_client_config,
-    link_client_config, link_server_config,
+    link_client_config, link_server_config, provider,
 };
 use antiphon_identity::{CommonName, CredentialFiles, Credentials, KeyAccess};
 use rcgen::ExtendedKeyUsagePurpose::ServerAuth;
@@ -126,7 +126,7 @@ fn brokers_and_operators_with_certificates_of_a_revoked_ca_are_refused() {
 }
 
 fn tls_1_2_client() -> ClientConfig {
-    ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS12])
         .unwrap()
         .with_root_certificates(RootCertStore::empty())
@@ -135,14 +135,13 @@ fn tls_1_2_client() -> ClientConfig {
 
 /// Returns the configuration of a server like an old broker: TLS 1.2, with client certificates.
 fn tls_1_2_server(ca: &Authority, issued: &Issued) -> ServerConfig {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut roots = RootCertStore::empty();
     roots.add(pem_certificate(ca.pem().as_bytes())).unwrap();
-    let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone());
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider());
     let chain = vec![pem_certificate(&std::fs::read(issued.path("certificate.pem")).unwrap())];
     let key = std::fs::read(issued.path("key.pem")).unwrap();
     let key = PrivateKeyDer::from_pem_slice(&key).unwrap();
-    ServerConfig::builder_with_provider(provider)
+    ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS12])
         .unwrap()
         .with_client_cert_verifier(verifier.build().unwrap())

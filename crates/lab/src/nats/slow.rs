@@ -82,7 +82,7 @@ mod tls {
     use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
     use tokio::net::TcpStream;
     use tokio_rustls::TlsConnector;
-    use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto::ring, pki_types};
+    use tokio_rustls::rustls::{ClientConfig, RootCertStore, pki_types};
 
     use super::*;
     use pki_types::pem::PemObject;
@@ -127,7 +127,7 @@ mod tls {
     fn builder(ca: &Path) -> Builder {
         let mut roots = RootCertStore::empty();
         roots.add(pki_types::CertificateDer::from_pem_file(ca).unwrap()).unwrap();
-        ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        ClientConfig::builder_with_provider(antiphon_identity::tls::provider())
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_root_certificates(roots)

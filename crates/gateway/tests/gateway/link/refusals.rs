@@ -192,7 +192,7 @@ async fn another_gateway_with_our_name_is_refused() {
 async fn a_client_without_a_certificate_is_closed_but_is_not_a_refused_identity() {
     let authority = Authority::new();
     let mut eu = Side::over_tls("eu-1", authority.tls("eu-1"), |_, _| {}).await;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = antiphon_identity::tls::provider();
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
         .unwrap()
