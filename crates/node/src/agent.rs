@@ -14,6 +14,7 @@ mod tasks;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use antiphon_errors::with_sources;
 use serde_json::Value;
@@ -124,6 +125,14 @@ impl Agent {
             | Handler::External(_)
             | Handler::Ruby(_) => None,
         }
+    }
+
+    /// Returns the time after which the node gives up a call. The time that the caller allows a shell
+    /// command is added, so that the node still replies after it has killed that command.
+    pub(crate) fn timeout(&self, call: &Call) -> Duration {
+        let is_shell = matches!(self.handler, Handler::Shell(_));
+        let requested = shell::requested_timeout(call).filter(|_| is_shell);
+        self.ddl.timeout().saturating_add(requested.unwrap_or_default())
     }
 
     /// Runs one action, which must be in the description.

@@ -203,7 +203,7 @@ impl Node {
             Err(answer) => return Some(answer.encode("")),
         };
         let action = call.action.clone();
-        match tokio::time::timeout(agent.ddl.timeout(), self.run(&agent, call)).await {
+        match tokio::time::timeout(agent.timeout(&call), self.run(&agent, call)).await {
             Ok(answer) => Some(answer?.encode(&action)),
             Err(_) => {
                 self.refuse(

@@ -18,8 +18,8 @@ use crate::rpc::{Answer, Call, Status};
 /// The program that runs the commands.
 const SHELL: &str = "/bin/sh";
 
-/// The longest time for `run`. Ten seconds later, the agent's timeout ends and the caller gets no
-/// reply.
+/// The time for `run` without the input `timeout`. It is ten seconds shorter than the agent's timeout,
+/// after which clients stop waiting for the reply.
 const TIMEOUT: Duration = Duration::from_secs(170);
 
 /// The time for a command to end after SIGTERM. Then it gets SIGKILL.
@@ -31,6 +31,9 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The limit in bytes for each of the outputs in a reply. It is lowered until the reply fits into a
 /// message.
 const OUTPUT_BYTES_MAX: usize = 512 << 10;
+
+/// The line that replaces the middle of an output that is too long.
+const GAP: &str = "\n[...]\n";
 
 /// The limit for the unknown handles that `statuses` reports. OpenBolt asks each node for the
 /// handles of all nodes.
@@ -57,6 +60,13 @@ pub(super) async fn run(call: &Call, jobs: &Jobs, node: &Arc<Node>) -> Answer {
     };
     // OpenBolt shows the reason only with this status.
     result.unwrap_or_else(|error| Answer::failed(Status::Unknown, with_sources(&error)))
+}
+
+/// Returns the time that the caller of `run` has allowed its command, if any.
+pub(super) fn requested_timeout(call: &Call) -> Option<Duration> {
+    let seconds = call.data.get("timeout")?.as_f64()?;
+    (call.action == "run" && seconds > 0.0)
+        .then(|| Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX))
 }
 
 /// A question about commands that were started.
@@ -95,9 +105,7 @@ async fn start(call: &Call, jobs: &Jobs) -> Result<Started, JobError> {
 /// Runs a command to its end, or kills it after the timeout. The exit code of the command does not
 /// change the status of the answer.
 async fn run_command(call: &Call, jobs: &Jobs, node: &Arc<Node>) -> Result<Answer, JobError> {
-    let seconds = call.data.get("timeout").and_then(Value::as_f64).filter(|limit| *limit > 0.0);
-    let limit = seconds.and_then(|limit| Duration::try_from_secs_f64(limit).ok());
-    let limit = limit.unwrap_or(TIMEOUT).min(TIMEOUT);
+    let limit = requested_timeout(call).unwrap_or(TIMEOUT);
     let mut job = start(call, jobs).await?;
     let handle = job.handle.to_string();
     let in_time = timeout(limit, job.wait()).await.is_ok();
@@ -164,8 +172,8 @@ fn status(question: &Question<'_>) -> Result<Answer, JobError> {
             &command,
             json!({
                 "status": state(&command),
-                "stdout": text(&command, "stdout", stdout, bytes_max).0,
-                "stderr": text(&command, "stderr", stderr, bytes_max).0,
+                "stdout": text(&command, "stdout", stdout, bytes_max),
+                "stderr": text(&command, "stderr", stderr, bytes_max),
             }),
         )
     }))
@@ -246,11 +254,10 @@ fn with_exit_code(command: &Command, mut data: Value) -> Value {
     data
 }
 
-/// Returns the beginning of `stdout` and `stderr`. If something is missing, `stderr` ends with a
-/// note.
+/// Returns `stdout` and `stderr`. If something is missing, `stderr` ends with a note.
 fn output(command: &Command, bytes_max: u64) -> (String, String) {
-    let (stdout, left_out) = text(command, "stdout", 0, bytes_max);
-    let (mut stderr, more) = text(command, "stderr", 0, bytes_max);
+    let (stdout, left_out) = both_ends(command, "stdout", bytes_max);
+    let (mut stderr, more) = both_ends(command, "stderr", bytes_max);
     if command.progress == Progress::Lost {
         stderr.push_str("the command was killed, or the machine restarted\n");
     }
@@ -261,16 +268,43 @@ fn output(command: &Command, bytes_max: u64) -> (String, String) {
     (stdout, stderr)
 }
 
-/// Returns a part of an output, and the number of bytes after it. A part with more after it does not
-/// end within a character, so that the caller can continue there.
-fn text(command: &Command, file: &str, offset: u64, bytes_max: u64) -> (String, u64) {
-    let (mut bytes, size) = command.output(file, offset, bytes_max).unwrap_or_default();
-    let left = size.saturating_sub(offset.saturating_add(bytes.len() as u64));
-    if let Err(error) = std::str::from_utf8(&bytes)
-        && error.error_len().is_none()
-        && (left > 0 || command.progress == Progress::Runs)
-    {
-        bytes.truncate(error.valid_up_to());
+/// Returns an output, and the number of bytes that are left out. A long output loses its middle,
+/// because programs state their errors at the end.
+fn both_ends(command: &Command, file: &str, bytes_max: u64) -> (String, u64) {
+    let (mut head, size) = part(command, file, 0, bytes_max);
+    if size <= bytes_max {
+        return (String::from_utf8_lossy(&head).into_owned(), 0);
     }
-    (String::from_utf8_lossy(&bytes).into_owned(), left)
+    let half = bytes_max / 2;
+    head.truncate(usize::try_from(half).unwrap_or(usize::MAX));
+    drop_incomplete_character(&mut head);
+    let (mut tail, _) = part(command, file, size - half, half);
+    let continuation_bytes = tail.iter().take(3).take_while(|byte| *byte & 0xc0 == 0x80).count();
+    tail.drain(..continuation_bytes);
+    let left_out = size - (head.len() + tail.len()) as u64;
+    let kept = [&head, GAP.as_bytes(), &tail].concat();
+    (String::from_utf8_lossy(&kept).into_owned(), left_out)
+}
+
+/// Returns a [`part`] of an output as text.
+fn text(command: &Command, file: &str, offset: u64, bytes_max: u64) -> String {
+    String::from_utf8_lossy(&part(command, file, offset, bytes_max).0).into_owned()
+}
+
+/// Returns a part of an output, and the size of the whole output. A part with more after it does not
+/// end within a character, so that the caller can continue there.
+fn part(command: &Command, file: &str, offset: u64, bytes_max: u64) -> (Vec<u8>, u64) {
+    let (mut bytes, size) = command.output(file, offset, bytes_max).unwrap_or_default();
+    if size > offset.saturating_add(bytes.len() as u64) || command.progress == Progress::Runs {
+        drop_incomplete_character(&mut bytes);
+    }
+    (bytes, size)
+}
+
+/// Removes the first bytes of a UTF-8 character from the end.
+fn drop_incomplete_character(bytes: &mut Vec<u8>) {
+    let invalid = bytes.utf8_chunks().last().map(|chunk| chunk.invalid()).unwrap_or_default();
+    if std::str::from_utf8(invalid).is_err_and(|error| error.error_len().is_none()) {
+        bytes.truncate(bytes.len() - invalid.len());
+    }
 }

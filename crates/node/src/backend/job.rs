@@ -3,7 +3,7 @@
 //! | file | content |
 //! |---|---|
 //! | `input` | the standard input of the program, until it starts |
-//! | `lock` | a file that is locked while the program runs |
+//! | `lock` | a file that is locked while the program runs; after a request to stop it, until its process group has ended |
 //! | `starting` | an empty file that exists until the program starts |
 //! | `stdout` `stderr` `exitcode` | the output and the exit code; `exitcode` is written last |
 //! | `stopped` | an empty file that exists after a request to stop the program |
@@ -87,6 +87,10 @@ pub(crate) fn progress(folder: &Path) -> io::Result<Progress> {
     // The lock must be read first. Its holder writes the exit code before it releases the lock.
     let lock = open(&folder.join("lock"))?;
     let runs = matches!(lock.try_lock_shared(), Err(fs::TryLockError::WouldBlock));
+    // A program that was stopped may have left processes that are still at work.
+    if runs && folder.join("stopped").exists() {
+        return Ok(Progress::Runs);
+    }
     let path = folder.join("exitcode");
     let Ok(file) = open(&path) else {
         if runs {

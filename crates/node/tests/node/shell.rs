@@ -65,6 +65,32 @@ async fn a_command_that_takes_too_long_is_killed_with_its_children() {
 }
 
 #[tokio::test]
+async fn run_honours_a_timeout_beyond_that_of_the_agent() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let (started, gate) = (machine.server.file("started"), machine.server.file("gate"));
+    std::fs::write(&gate, "").unwrap();
+    let command =
+        format!(": > {}; while [ -e {} ]; do sleep 0.05; done", started.display(), gate.display());
+    let id = "f".repeat(32);
+    machine.caller.ask(&id, "shell", "run", &json!({"command": command, "timeout": 600})).await;
+    wait_for("the start", || started.exists()).await;
+
+    // The time passes in steps with traffic between them, so that the connections stay up.
+    for _ in 0..100 {
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(2)).await;
+        tokio::time::resume();
+        let reply = machine.shell("list", json!({})).await;
+        assert_eq!(reply["data"]["jobs"].as_object().unwrap().len(), 1);
+    }
+    std::fs::remove_file(gate).unwrap();
+
+    let data = machine.caller.answer(&id).await["data"].clone();
+    assert_eq!((&data["success"], &data["exitcode"]), (&json!(true), &json!(0)), "{data}");
+    machine.node.stop().await;
+}
+
+#[tokio::test]
 async fn processes_that_ignore_sigterm_are_killed_after_the_timeout() {
     let mut machine = Machine::start(REAL, &[]).await;
     let stubborn = "trap '' TERM; echo $$; exec sleep 60";
@@ -134,6 +160,39 @@ async fn kill_ends_a_command() {
 }
 
 #[tokio::test]
+async fn a_killed_command_runs_until_its_last_process_has_ended() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    // The inner shell survives the first SIGTERM, but not the second.
+    let inner = "trap 'trap - TERM; echo caught' TERM; echo ready; while :; do sleep 0.05; done";
+    let handle = machine.start_command(&format!("({inner}) & wait")).await;
+    let (stdout, code) =
+        (machine.job(&handle).join("stdout"), machine.job(&handle).join("exitcode"));
+    let has_printed = |text| std::fs::read_to_string(&stdout).unwrap().contains(text);
+    wait_for("the start", || has_printed("ready")).await;
+
+    machine.shell("kill", json!({"handle": handle})).await;
+    wait_for("the end of the first process", || code.exists() && has_printed("caught")).await;
+    let status = machine.shell("status", json!({"handle": handle})).await["data"].clone();
+    machine.shell("kill", json!({"handle": handle})).await;
+
+    assert_eq!((&status["status"], &status["exitcode"]), (&json!("running"), &Value::Null));
+    let job = machine.ended(&handle).await;
+    assert_eq!((&job["status"], &job["signal"]), (&json!("stopped"), &json!(15)));
+    machine.node.stop().await;
+}
+
+#[tokio::test]
+async fn a_command_that_was_not_killed_ends_before_its_background_processes() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let alive = machine.server.file("alive");
+    std::fs::write(&alive, "").unwrap();
+    let command = format!("while [ -e {} ]; do sleep 0.05; done &", alive.display());
+    let handle = machine.start_command(&command).await;
+    assert_eq!(machine.ended(&handle).await["status"], "stopped");
+    machine.node.stop().await;
+}
+
+#[tokio::test]
 async fn a_command_belongs_to_the_caller_who_started_it() {
     let mut machine = Machine::start(REAL, &[]).await;
     let handle = machine.start_command("sleep 600").await;
@@ -186,14 +245,38 @@ async fn a_command_that_cannot_start_names_the_reason() {
 }
 
 #[tokio::test]
-async fn output_that_does_not_fit_into_a_message_is_cut_off_with_a_note() {
+async fn output_that_does_not_fit_into_a_message_keeps_both_ends() {
     let mut machine = Machine::start(REAL, &[]).await;
-    let command = "head -c 3000000 /dev/zero | tr '\\0' '\"'";
+    let flood = r#"echo first; yes '€"' | head -n 600000; echo 'E: disk full'"#;
+    let command = format!("{flood}; ({flood}) >&2");
     let reply = machine.shell("run", json!({ "command": command })).await;
-    let (stdout, stderr) = (&reply["data"]["stdout"], reply["data"]["stderr"].as_str().unwrap());
-    let length = stdout.as_str().unwrap().len();
-    assert!(length > 50_000, "{length}");
-    let note = format!("{} bytes of the output do not fit into a message\n", 3_000_000 - length);
-    assert_eq!(stderr, note);
+    let stdout = reply["data"]["stdout"].as_str().unwrap();
+    let (head, tail) = stdout.split_once("\n[...]\n").unwrap();
+    assert!(head.starts_with("first\n") && tail.ends_with("\nE: disk full\n"));
+    assert!(stdout.len() > 50_000 && !stdout.contains(char::REPLACEMENT_CHARACTER));
+    let left_out = 2 * (3_000_019 - head.len() - tail.len());
+    let note = format!("{left_out} bytes of the output do not fit into a message\n");
+    assert_eq!(reply["data"]["stderr"].as_str().unwrap().strip_prefix(stdout), Some(&*note));
+    machine.node.stop().await;
+}
+
+#[tokio::test]
+async fn status_returns_large_output_without_gaps_from_any_offset() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let handle = machine.start_command("yes €€ | head -n 100000; echo end").await;
+    assert_eq!(machine.ended(&handle).await["signal"], 0);
+    let whole = "€€\n".repeat(100_000) + "end\n";
+    let mut status = async |offset: u64| {
+        let data = json!({"handle": handle, "stdout_offset": offset, "stderr_offset": offset});
+        machine.shell("status", data).await["data"].clone()
+    };
+
+    let first = status(0).await["stdout"].as_str().unwrap().to_owned();
+    let rest = status(first.len() as u64).await["stdout"].as_str().unwrap().to_owned();
+    assert!(!rest.is_empty() && first + &rest == whole);
+    for beyond in [whole.len() as u64, 1 << 40, u64::MAX] {
+        let expected = json!({"status": "stopped", "stdout": "", "stderr": "", "exitcode": 0});
+        assert_eq!(status(beyond).await, expected);
+    }
     machine.node.stop().await;
 }

@@ -35,14 +35,34 @@ const PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin";
 /// - The file `stopped` keeps the program from starting.
 /// - The input may contain secrets, so its file is removed as soon as it is open.
 /// - `exitcode` gets its name when it is complete.
-/// - `rm` and `mv` have full paths, because the search path is that of the program.
+/// - Processes of a program that was stopped may ignore SIGTERM, or take their time. The shell then
+///   keeps the lock until the rest of its process group has ended, and remains the process by which
+///   `terminate` finds that group. It records the exit code before that, because SIGKILL for the group
+///   would lose it, and again afterwards, because the file's date is the time of the end.
+/// - `rm`, `mv` and `sleep` have full paths, because the search path is that of the program.
 const WRAPPER: &str = r#"
 trap : TERM
 (/bin/rm -f "$0/input" "$0/starting"; test ! -e "$0/stopped" || exit 143; exec "$@") \
     < "$0/input" > "$0/stdout" 2> "$0/stderr"
 code=$?
 trap '' TERM
-echo "$code" > "$0/exitcode.new" && /bin/mv "$0/exitcode.new" "$0/exitcode"
+record() { echo "$code" > "$0/exitcode.new" && /bin/mv "$0/exitcode.new" "$0/exitcode"; }
+record
+test -e "$0/stopped" || exit
+
+is_in_group() {
+    test "$1" != "/proc/$$" && read -r stat 2> /dev/null < "$1/stat" || return
+    set -- ${stat##*) }
+    test "$1" != Z && test "$3" = "$$"
+}
+waited=yes
+while test "$waited"; do
+    waited=
+    for process in /proc/[0-9]*; do
+        while is_in_group "$process"; do waited=yes; /bin/sleep 0.2 < /dev/null; done
+    done
+done
+record
 "#;
 
 /// A program that is ready to start.
