@@ -81,14 +81,12 @@ impl Reloader {
         let policies = self.policies.clone();
         let mut source = policies.lock().await;
         let before = self.shell.call(Shell::policy_in_force).await?;
-        let Candidate { mut outcome, text, mut new } =
+        let Candidate { mut outcome, text, new } =
             Candidate::read(&self.config, before.clone(), &query.by).await;
         if let Some(valid) = &new {
             outcome.warnings.extend(self.returning_halts(valid, &before).await?);
         }
-        if !outcome.accepted {
-            new = None;
-        }
+        // This is also checked if the file needs a restart, which would end the same admissions.
         if let Some(config) = new.as_ref().map(|new| Arc::clone(&new.config)) {
             let lapses = move |shell: &mut Shell| {
                 (shell.own_lapse_with(&config), shell.lapses_with(&config))
@@ -97,7 +95,6 @@ impl Reloader {
                 (Some(reason), _) if !query.force => {
                     outcome.problems.push(reason);
                     outcome.accepted = false;
-                    new = None;
                 }
                 (_, warning) => outcome.warnings.extend(warning),
             }
@@ -106,7 +103,7 @@ impl Reloader {
             return Ok(outcome);
         }
         self.invalid = text.filter(|_| !outcome.problems.is_empty());
-        if let Some(new) = new {
+        if let Some(new) = new.filter(|_| outcome.accepted) {
             *source = Arc::new(new.config.policy.clone());
             self.apply(new, &mut outcome).await?;
             if query.end_disputes {

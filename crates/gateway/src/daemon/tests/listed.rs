@@ -274,6 +274,23 @@ async fn withdrawn_key_ends_admissions_but_no_removal() {
 }
 
 #[tokio::test]
+async fn withdrawn_key_is_noticed_in_a_file_that_needs_a_restart() {
+    let mut listed = Listed::new(&["eu-1", "us-1"], &["eu", "us"]).await;
+    listed.launch(&["eu-1"]).await;
+    let keys = [operator(), Seed::from_bytes([2; 32])].map(|key| public_key(&key).to_string());
+    listed.configure("eu-1", |text| text.replace(&keys[0], &keys[1]).replace(":4222", ":4223"));
+    let reloads = listed.fabric.gateways["eu-1"].reloads();
+
+    let refused = reloads.reload(ReloadQuery::default()).await.unwrap();
+    let forced = reloads.reload(ReloadQuery { force: true, ..Default::default() }).await.unwrap();
+
+    assert!(refused.problems.concat().contains("would carry nothing"), "{refused:?}");
+    assert!(forced.warnings.concat().contains("eu, us no longer count"), "{forced:?}");
+    assert!(!forced.accepted && forced.problems.is_empty(), "{forced:?}");
+    assert_eq!(listed.fabric.report("eu-1").await.daemon.regions.unwrap().members, 2);
+}
+
+#[tokio::test]
 async fn damaged_list_stops_the_start_with_a_clear_error() {
     let mut listed = Listed::new(&["eu-1"], &["eu"]).await;
     listed.launch(&["eu-1"]).await;
