@@ -15,7 +15,7 @@ pub(crate) enum State {
     Passed,
     /// The node was asked and has not answered. It may have acted.
     Silent,
-    /// The node has started a task, and no command has seen its end.
+    /// The node has started a task, a Puppet run or a shell command, and its result is not known yet.
     Running,
     /// The job is meant for the node, which has not been asked, or is to be asked once more.
     Missed,
@@ -46,7 +46,7 @@ pub struct NodeCounts {
     pub failed: usize,
     /// Nodes that were asked and have not answered. They may have acted.
     pub silent: usize,
-    /// Nodes that have started a task whose end no command has seen.
+    /// Nodes that have started a task, a Puppet run or a shell command, and whose result is not known yet.
     pub running: usize,
     /// Nodes that have not been asked yet, or are to be asked once more.
     pub missed: usize,

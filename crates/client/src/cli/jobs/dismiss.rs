@@ -38,7 +38,7 @@ pub struct DismissArgs {
     /// All nodes that were sent the request and have not replied
     #[arg(long, group = "what")]
     pub silent: bool,
-    /// All nodes whose task result is not known
+    /// All nodes whose work was still running when last seen
     #[arg(long, group = "what")]
     pub running: bool,
     /// All nodes that have not been sent the request yet

@@ -76,7 +76,7 @@ struct Nodes<'a> {
     failed: Vec<&'a str>,
     /// Nodes that were asked and have not answered. They may have acted.
     silent: Vec<&'a str>,
-    /// Nodes that have started a task whose end no command has seen.
+    /// Nodes that have started a task, a Puppet run or a shell command, and whose result is not known yet.
     running: Vec<&'a str>,
     /// Nodes that have not been asked yet, or are to be asked once more.
     missed: Vec<&'a str>,
