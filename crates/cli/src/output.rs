@@ -2,6 +2,7 @@
 
 pub mod pick;
 pub mod summary;
+pub(crate) mod version;
 
 pub use antiphon_output::{
     CommandLine, Format, document, human, quoted, render, screen, table, text,

@@ -6,7 +6,7 @@ use antiphon_admin::Fault;
 use antiphon_core::Alarm;
 
 use super::{Advice, Check, Evidence, Finding, Outcome, Test, coverage};
-use crate::output::human;
+use crate::output::{human, version};
 
 /// The oldest nats-server release that gateways are tested with.
 const NATS_MIN: (u64, u64) = (2, 9);
@@ -84,20 +84,18 @@ fn release(version: &str) -> Option<(u64, u64)> {
 
 fn one_release(evidence: &Evidence) -> Outcome {
     let all = releases(evidence);
-    let mut gateways: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (gateway, version) in &all {
-        gateways.entry(version).or_default().push(gateway);
-    }
-    let mixed = gateways.len() > 1;
-    let each =
-        gateways.iter().map(|(version, names)| format!("{version} at {}", human::list(names)));
-    let finding = mixed.then(|| {
+    let versions = version::sorted(all.values().collect::<BTreeSet<_>>());
+    let each = versions.iter().map(|version| {
+        let gateways = all.iter().filter(|(_, theirs)| theirs == version);
+        format!("{version} at {}", human::list(gateways.map(|(gateway, _)| gateway)))
+    });
+    let finding = (versions.len() > 1).then(|| {
         Finding::warning(format!(
             "gateways run different releases: {}",
             each.collect::<Vec<_>>().join("; ")
         ))
     });
-    Outcome::of(finding, human::list(gateways.keys()))
+    Outcome::of(finding, human::list(versions))
 }
 
 fn neighbours(evidence: &Evidence) -> Outcome {
@@ -150,7 +148,8 @@ fn old_brokers(evidence: &Evidence) -> Outcome {
         ))
     });
     let versions: BTreeSet<_> = all.iter().map(|(_, version)| version).collect();
-    Outcome::of(findings, human::list(versions)).lacking(coverage::without_broker(evidence))
+    Outcome::of(findings, human::list(version::sorted(versions)))
+        .lacking(coverage::without_broker(evidence))
 }
 
 fn mixed_brokers(evidence: &Evidence) -> Outcome {
@@ -162,7 +161,7 @@ fn mixed_brokers(evidence: &Evidence) -> Outcome {
     let findings = mixed.map(|(region, versions)| {
         Finding::warning(format!(
             "the servers of region {region} run different releases of nats-server: {}",
-            human::list(versions)
+            human::list(version::sorted(versions))
         ))
     });
     let outcome = Outcome::of(findings, human::count(regions.len() as u64, "region"));

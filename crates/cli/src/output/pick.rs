@@ -12,6 +12,7 @@ use crate::{
     output::{
         human,
         table::{Cell, Table},
+        version,
     },
     suggest::did_you_mean,
 };
@@ -186,13 +187,13 @@ fn nothing_fits(filter: &Filter, table: &Table, index: usize) -> String {
     format!("no row with {} {}{hint}", filter.column, filter.wanted)
 }
 
-/// Compares two cells. Numbers are sorted by size and come before words, and unknown values come
-/// last.
+/// Compares two cells. Numbers are sorted by size and come before words, versions by their numbers,
+/// and unknown values come last.
 fn compare(first: Option<&Cell>, other: Option<&Cell>) -> Ordering {
     let key = |cell: Option<&Cell>| {
         let text = cell.map(|cell| cell.text.clone()).unwrap_or_default();
         let number = cell.and_then(|cell| cell.number);
-        (text == "-", number.is_none(), number, text)
+        (text == "-", number.is_none(), number, version::numbers(&text), text)
     };
     key(first).cmp(&key(other))
 }
@@ -236,6 +237,15 @@ mod tests {
         let picked = PickArgs { sort, ..PickArgs::default() };
         assert_eq!(names(&picked), ["us-1", "us-2", "eu-1"]);
         assert_eq!(names(&PickArgs { reverse: true, ..picked }), ["eu-1", "us-2", "us-1"]);
+    }
+
+    #[test]
+    fn versions_sort_by_their_numbers() {
+        let rows = ["0.10.0", "-", "0.9.0", "0.9.1-rc1"].map(|version| vec![version.into()]);
+        let mut table = Table::new(vec![Column::words("VERSION")]).with_rows(rows);
+        PickArgs::sort_by(&mut table, 0, false);
+        let sorted: Vec<_> = table.rows.iter().map(|row| row[0].text.as_str()).collect();
+        assert_eq!(sorted, ["0.9.0", "0.9.1-rc1", "0.10.0", "-"]);
     }
 
     #[test]

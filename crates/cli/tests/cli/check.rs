@@ -372,6 +372,26 @@ fn the_clock_that_differs_from_the_others_is_named() {
 }
 
 #[test]
+fn releases_with_a_two_digit_minor_number_are_the_later_ones() {
+    let beside = |older: &str| {
+        let mut evidence = good::evidence();
+        for asked in &mut evidence.asked {
+            let is_older = asked.report.core.gateway.as_str() == "us-2";
+            asked.report.daemon.version = if is_older { older } else { "0.10.0" }.to_owned();
+        }
+        check::run(&evidence)
+    };
+    let findings = |answers: &[Answer], code| format!("{:?}", answer_of(answers, code).outcome);
+
+    let (previous, earlier) = (beside("0.9.0"), beside("0.8.0"));
+
+    assert!(!failed(&previous).contains("VERS-002"));
+    assert!(findings(&previous, "VERS-001").contains("0.9.0 at us-2; 0.10.0 at ap-1"));
+    let too_old = "us-2 runs 0.8.0, more than one release before the 0.10 of others";
+    assert!(findings(&earlier, "VERS-002").contains(too_old));
+}
+
+#[test]
 fn a_report_of_an_older_gateway_is_unknown_rather_than_wrong() {
     let mut evidence = good::evidence();
     for asked in &mut evidence.asked {

@@ -6,6 +6,7 @@ use std::{cmp::Ordering, collections::BTreeSet};
 use serde_json::{Map, Value};
 
 use super::{Filter, normal};
+use crate::output::version;
 
 /// The units at the end of keys. The names of columns do not have them.
 const UNITS: [&str; 4] = ["_ms", "_us", "_bytes", "_per_second"];
@@ -93,13 +94,13 @@ fn fits(value: &Value, filter: &Filter) -> bool {
     }
 }
 
-/// Compares two values. Numbers are sorted by size, texts alphabetically, and unknown values come
-/// last.
+/// Compares two values. Numbers are sorted by size, versions by their numbers, other texts
+/// alphabetically, and unknown values come last.
 fn compare(first: Option<&Value>, other: Option<&Value>) -> Ordering {
     let key = |value: Option<&Value>| {
         let value = value.unwrap_or(&Value::Null);
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        (value.is_null(), !value.is_number(), value.as_u64(), text)
+        (value.is_null(), !value.is_number(), value.as_u64(), version::numbers(&text), text)
     };
     key(first).cmp(&key(other))
 }
@@ -141,6 +142,17 @@ mod tests {
         let mut fields = fields();
         sort(&mut fields, "rtt", false).unwrap();
         assert_eq!(names(&fields), ["eu-1", "us-1", "us-2"]);
+    }
+
+    #[test]
+    fn versions_are_ordered_by_their_numbers() {
+        let links = json!([
+            { "gateway": "eu-1", "version": "0.10.0" },
+            { "gateway": "us-1", "version": "0.9.0" },
+        ]);
+        let mut fields = Map::from_iter([("links".to_owned(), links)]);
+        sort(&mut fields, "version", false).unwrap();
+        assert_eq!(names(&fields), ["us-1", "eu-1"]);
     }
 
     #[test]
