@@ -47,6 +47,9 @@ pub(crate) fn next_routing_step(
     let straight = |route: &Route| pick_next_hop(route, frame, &context.open);
     let detour = |route: &Route| pick_backup(route, frame, &context.open);
     match preferred.and_then(straight) {
+        // A reply that has reached its region with its last hop would be dropped on the way to the
+        // preferred gateway.
+        Some(_) if context.publishes && frame.hop.limit == 0 => return RoutingStep::Publish,
         Some(peer) => return forward_unless_hop_limit_reached(peer, frame),
         None if context.publishes => return RoutingStep::Publish,
         None => {}

@@ -21,6 +21,30 @@ fn a_frame_that_returns_or_has_no_hops_left_is_dropped() {
 }
 
 #[test]
+fn a_reply_without_hops_left_is_published_instead_of_going_to_the_preferred_sibling() {
+    let mut bench = Bench::new();
+    let mut between = topology_of("us-1", "us", "eu-1");
+    between.draft.stamp.version = 3;
+    place_of(&mut between).adjacencies.insert("eu-2".parse().unwrap(), 1);
+    let adverts = vec![topology_of("eu-2", "eu", "us-1"), between];
+    let message = Control::Adverts { adverts, answered: false };
+    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
+
+    let [with_a_hop, without] = [(0, 1), (1, 0)].map(|(number, limit)| {
+        let mut reply = reply_frame("us", "eu", number + 1);
+        reply.end.prefer = Some("eu-2".parse().unwrap());
+        let Body::Reply(body) = &mut reply.end.body else { panic!("{reply:?}") };
+        body.payload = golden("v1-ping.json", 1).1;
+        reply.hop.visited.clear();
+        reply.hop.limit = limit;
+        let actions = bench.frame(number, reply);
+        (published(&actions).len(), dropped(&actions))
+    });
+
+    assert_eq!((with_a_hop, without), ((0, vec![]), (1, vec![])));
+}
+
+#[test]
 fn a_region_without_transit_carries_nothing_for_others() {
     let mut settings = config("eu", "eu-1");
     settings.transit = false;
