@@ -3,7 +3,8 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use antiphon_core::{
-    Config, Event, ExpectedRegion, Now, OrderEntry, policy::Policy, regions::SignedEntry,
+    Config, Event, ExpectedRegion, Incarnation, Now, OrderEntry, policy::Policy,
+    regions::SignedEntry,
 };
 use antiphon_nodes::{NodesQuery, NodesView};
 
@@ -58,6 +59,8 @@ pub(crate) struct Process {
     pub(crate) nodes: Option<KeptList>,
     pub(crate) generation: Generation,
     pub(crate) started: Duration,
+    /// The highest incarnation of its earlier starts.
+    pub(crate) incarnation_max: Incarnation,
     pub(crate) skew: Skew,
     /// The events that wait in the sockets while the process is paused by a signal. `None` while it
     /// is running.
@@ -116,6 +119,7 @@ impl Process {
             nodes: None,
             generation: Generation(0),
             started: Duration::ZERO,
+            incarnation_max: Incarnation(0),
             skew: Skew::Ahead(Duration::ZERO),
             paused: None,
             due: None,

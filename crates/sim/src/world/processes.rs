@@ -49,8 +49,10 @@ impl World {
         let clocks = process.clocks(now);
         let micros = u64::try_from(clocks.unix.as_micros()).unwrap_or(u64::MAX);
         // Each real process has a key of its own. After a wrong clock, that distinguishes the adverts
-        // of earlier runs from those of a duplicate.
-        let is_misdated = Incarnation(micros) < process.config.incarnation;
+        // of earlier runs from those of a duplicate. That concerns every start until the clock has
+        // caught up with the latest of those runs, not only the first one.
+        process.incarnation_max = process.incarnation_max.max(process.config.incarnation);
+        let is_misdated = Incarnation(micros) < process.incarnation_max;
         if is_misdated {
             let key = &mut process.config.origin_key;
             key.0[31] = key.0[31].wrapping_add(1);
