@@ -17,6 +17,7 @@ mod large;
 mod link;
 mod lost_region;
 mod machine;
+mod man_pages;
 mod manual;
 mod region;
 mod schemas;

@@ -64,7 +64,7 @@ pub struct ResumeArgs {
     #[arg(long)]
     own: bool,
     /// The reason, which is shown to all operators
-    #[arg(long, value_name = "TEXT", default_value = "")]
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     reason: String,
     #[command(flatten)]
     wait: Wait,
@@ -116,7 +116,7 @@ pub struct Terms {
     #[arg(long, conflicts_with = "lasts")]
     forever: bool,
     /// The reason, which is shown to all operators
-    #[arg(long, value_name = "TEXT", default_value = "")]
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     pub(super) reason: String,
 }
 

@@ -33,7 +33,7 @@ pub enum Command {
         /// The other region
         region: RegionId,
         /// The reason, which is shown to all operators
-        #[arg(long, value_name = "TEXT", default_value = "")]
+        #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
         reason: String,
         #[command(flatten)]
         admin: AdminArgs,

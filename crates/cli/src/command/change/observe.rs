@@ -37,7 +37,7 @@ struct ChangeArgs {
     #[arg(long, value_name = "NAME")]
     collective: Collective,
     /// The reason, which is shown to all operators
-    #[arg(long, value_name = "TEXT", default_value = "")]
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     reason: String,
     #[command(flatten)]
     admin: AdminArgs,
