@@ -94,6 +94,11 @@ impl Loaded {
     }
 }
 
+/// Returns the names of the agents whose DDL is built in.
+pub fn builtin_agents() -> impl Iterator<Item = &'static str> {
+    BUILTIN.iter().map(|(name, _)| *name)
+}
+
 /// Finds the DDL of an agent: a built-in one, or `<folder>/{choria,mcollective}/agent/<agent>.json`
 /// in the first library folder that contains it.
 ///

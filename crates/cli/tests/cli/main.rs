@@ -6,6 +6,7 @@ mod agent_help;
 mod answers;
 mod check;
 mod command_line;
+mod completion;
 mod config_new;
 mod context;
 mod drawing;
