@@ -36,6 +36,7 @@ mod losses;
 mod membership;
 mod monitors;
 mod neighbours;
+mod never_linked;
 mod observing;
 mod order;
 mod outcome;

@@ -2,7 +2,7 @@
 
 use antiphon_admin::Fault;
 
-use super::{Advice, Check, Evidence, Outcome, Test, halts};
+use super::{Advice, Check, Evidence, Outcome, Test, halts, never_linked::NeverLinked};
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -41,13 +41,16 @@ fn agreed(evidence: &Evidence) -> Outcome {
     let different = evidence.findings(|fault| {
         matches!(fault, Fault::Disagreement(_) | Fault::OutdatedHalt(_) | Fault::OwnHaltUnproven(_))
     });
-    let alone = evidence.findings(|fault| matches!(fault, Fault::NotCompared));
+    let never_linked = NeverLinked::of(evidence);
+    let is_explained = evidence.reports().all(|report| never_linked.isolates(report));
+    let alone = evidence.findings(|fault| matches!(fault, Fault::NotCompared) && !is_explained);
     let hint = "shows why it reaches no peer";
     let alone = alone.map(|finding| finding.next(Advice::run_and("antiphon links", " ", hint)));
     Outcome::of(
         different.chain(alone).chain(halts::differences(evidence)),
         evidence.gateways_asked(),
     )
+    .lacking(never_linked.gap(is_explained))
 }
 
 fn applied(evidence: &Evidence) -> Outcome {

@@ -8,7 +8,7 @@ use antiphon_identity::IdentityError;
 
 use super::{
     Advice, Check, Cure, Evidence, Finding, Outcome, Test, coverage, dial_advice,
-    evidence::accepts_frames,
+    evidence::accepts_frames, never_linked::NeverLinked,
 };
 use crate::{output::human, resource::regions};
 
@@ -236,7 +236,7 @@ fn advice_for_lost(evidence: &Evidence, gateway: &GatewayId) -> Advice {
 }
 
 /// Returns true if the gateway's operator has named peers, from which a tool has made its seeds.
-fn has_peers(report: &Report) -> bool {
+pub(super) fn has_peers(report: &Report) -> bool {
     let settings = &report.daemon.settings;
     settings.setup() != Setup::Manual && !settings.named_hosts.is_empty()
 }
@@ -288,7 +288,7 @@ fn alone(evidence: &Evidence) -> Outcome {
     Outcome::of(findings, human::count(most as u64, "other region")).independent()
 }
 
-fn failed_seeds(report: &Report) -> impl Iterator<Item = &DialFacts> {
+pub(super) fn failed_seeds(report: &Report) -> impl Iterator<Item = &DialFacts> {
     report.daemon.troubles.dials.iter().filter(|dial| dial.gateway.is_none())
 }
 
@@ -300,7 +300,10 @@ fn has_failed_seeds(report: &Report) -> bool {
 fn seeds(evidence: &Evidence) -> Outcome {
     let failed =
         evidence.reports().flat_map(|report| failed_seeds(report).map(move |dial| (report, dial)));
-    let findings = failed.map(|(report, dial)| {
+    let never_linked = NeverLinked::of(evidence);
+    let (explained, failed): (Vec<_>, Vec<_>) =
+        failed.partition(|(report, dial)| never_linked.explains(report, dial));
+    let findings = failed.into_iter().map(|(report, dial)| {
         let (gateway, regions) = (&report.core.gateway, &report.core.regions);
         let (seed, why) = (&dial.endpoint, human::reason(&dial.reason));
         let is_only_region = report.daemon.settings.is_only_region;
@@ -323,6 +326,7 @@ fn seeds(evidence: &Evidence) -> Outcome {
     });
     let all: usize = evidence.reports().map(|report| report.daemon.settings.seeds.len()).sum();
     Outcome::of(findings, human::count(all as u64, "seed"))
+        .lacking(never_linked.gap(!explained.is_empty()))
 }
 
 /// Returns true if a gateway knows a region only from before its start, and so has no address there.

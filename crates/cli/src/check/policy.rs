@@ -11,7 +11,7 @@ use antiphon_core::{DropReason, GatewayId, Order, OrderView, RegionId, policy::D
 
 use super::{
     Advice, Check, Cure, Evidence, Finding, Outcome, Test, collectives, coverage, evidence::RECENT,
-    losses, refused,
+    losses, never_linked::NeverLinked, refused,
 };
 use crate::{output::human, resource::halts, suggest::did_you_mean};
 
@@ -374,7 +374,10 @@ pub(super) fn unknown_regions(
     let unknown = named.filter(|(report, region)| {
         !known.contains(region) && !evidence.is_hidden(region) && !is_removed(report, region)
     });
-    let findings = unknown.map(|(report, region)| {
+    let never_linked = NeverLinked::of(evidence);
+    let (explained, unknown): (Vec<_>, Vec<_>) =
+        unknown.partition(|(_, region)| never_linked.contains(region.as_str()));
+    let findings = unknown.into_iter().map(|(report, region)| {
         let hint = did_you_mean(region.as_str(), known.iter().map(|known| known.as_str()));
         let gateway = &report.core.gateway;
         let settings = &report.daemon.settings;
@@ -389,7 +392,7 @@ pub(super) fn unknown_regions(
             )),
         }
     });
-    Outcome::of(findings, "all do")
+    Outcome::of(findings, "all do").lacking(never_linked.gap(!explained.is_empty()))
 }
 
 fn policy_regions(evidence: &Evidence) -> Outcome {

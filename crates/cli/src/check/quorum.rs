@@ -10,7 +10,7 @@ use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
 
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test, coverage, evidence::accepts_frames,
-    transit::Carriers,
+    never_linked::NeverLinked, transit::Carriers,
 };
 use crate::{output::human, resource::Total, source::absence};
 
@@ -213,13 +213,17 @@ fn none_usable(evidence: &Evidence) -> Outcome {
     let lost: BTreeMap<_, _> = lost.map(|view| (view.region.as_str(), view)).collect();
     let own = evidence.reports().next().map(|report| report.core.region.as_str());
     let carriers = Carriers::of(evidence);
+    let never_linked = NeverLinked::of(evidence);
     let findings = none.iter().map(|region| {
-        let state = lost.get(region).map(|view| format!(", and is {}", absence::describe(view)));
-        Finding::problem(format!(
-            "region {region} has no working gateway{}",
-            state.unwrap_or_default()
-        ))
-        .next_if_known(own.and_then(|own| carriers.transit_advice(own, region)))
+        let finding = if never_linked.contains(region) {
+            never_linked.finding(evidence, region)
+        } else {
+            let state =
+                lost.get(region).map(|view| format!(", and is {}", absence::describe(view)));
+            let state = state.unwrap_or_default();
+            Finding::problem(format!("region {region} has no working gateway{state}"))
+        };
+        finding.next_if_known(own.and_then(|own| carriers.transit_advice(own, region)))
     });
     let judged = human::count((evidence.region_names().len() - shut_out.len()) as u64, "region");
     let shut_out = coverage::regions(shut_out).map(|names| format!("the policy shuts out {names}"));

@@ -12,6 +12,7 @@ mod coverage;
 pub(crate) mod good;
 mod halts;
 mod named_hosts;
+mod never_linked;
 mod preflight;
 mod quiet;
 mod setups;
