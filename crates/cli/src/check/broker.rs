@@ -10,7 +10,6 @@ use super::{
     Advice, Check, Cure, Evidence, Finding, Outcome, Test, coverage,
     evidence::{LAST_HOUR, RECENT, accepts_frames, is_recent, percent},
     joined, losses,
-    monitors::RAISE_MAX_PENDING,
 };
 use crate::output::human;
 
@@ -52,7 +51,9 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "max_payload differs between regions. A message that is too large for the \
                   receiving broker is dropped as payload-too-large. Forwarding adds about 200 \
                   bytes to a request.",
-        next: Advice::hint("set the same max_payload for nats-server in every region"),
+        next: Advice::hint(
+            "set the same max_payload in every region; Choria's broker always has 1 MB",
+        ),
         test: Test::Running(payloads),
     },
     Check {
@@ -83,7 +84,10 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "The broker disconnected a gateway whose backlog exceeded max_pending, and that \
                   data is lost. A gateway receives a whole region's replies. The default of 64 MB \
                   holds about 60,000 replies of 1 kB per connection.",
-        next: Advice::hint(RAISE_MAX_PENDING),
+        next: Advice::hint(
+            "request large replies in batches: docs/requirements.md#large-answers; with \
+             nats-server, you can raise max_pending instead: docs/reference/broker.md#memory",
+        ),
         test: Test::Running(slow),
     },
     Check {

@@ -107,8 +107,8 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "A gateway reads too slowly, and has a large backlog in a server. If that exceeds \
                   max_pending, the server disconnects the gateway.",
         next: Advice::hint(
-            "run antiphon status on that gateway; raise max_pending if the server has the memory: \
-             docs/reference/broker.md#memory-and-connections",
+            "run antiphon status on that gateway; request large replies in batches; with \
+             nats-server, raise max_pending if it has the memory: docs/reference/broker.md#memory-and-connections",
         ),
         test: Test::Running(pending),
     },
@@ -121,7 +121,7 @@ pub(super) const CHECKS: &[Check] = &[
                   finding is only advice.",
         next: Advice::hint(
             "raise max_connections for the server or the account: allow 18 per gateway, plus nodes \
-             and clients",
+             and clients; Choria's broker has a fixed limit, so add a broker",
         ),
         test: Test::Running(connections),
     },
@@ -175,10 +175,11 @@ pub(super) const CHECKS: &[Check] = &[
         code: "BROK-023",
         title: "Servers use renewed certificates",
         meaning: "A broker's certificate has expired or expires soon, by the limits of IDENT-001. \
-                  nats-server reads renewed files only when you reload it. Once the certificate \
-                  expires, new connections fail.",
+                  A running broker does not notice renewed files. Once the certificate expires, \
+                  new connections fail.",
         next: Advice::hint(
-            "run nats-server --signal reload on that server, after renewing its files",
+            "renew its files; then restart Choria's brokers one at a time, or run nats-server \
+             --signal reload",
         ),
         test: Test::Running(certificates),
     },
@@ -527,7 +528,7 @@ fn certificates(evidence: &Evidence) -> Outcome {
         evidence.servers.iter().filter_map(|server| Some((server, server.certificate_end?)));
     let Some(first) = expiring.clone().map(|(_, end)| end).min() else {
         return Outcome::unknown(
-            "no broker reports when its certificate expires, which needs TLS and nats-server 2.12",
+            "no broker reports when its certificate expires, which needs TLS and NATS 2.12, as in Choria 0.30",
         )
         .independent();
     };
@@ -538,7 +539,13 @@ fn certificates(evidence: &Evidence) -> Outcome {
             Duration::ZERO => format!("the certificate of {} has expired", at(server)),
             left => format!("the certificate of {} expires in {}", at(server), human::days(left)),
         };
-        Some(Finding::new(severity, text))
+        // Choria's broker cannot reload, and SIGHUP would end it.
+        Some(Finding::new(severity, text).next(if server.is_choria {
+            "renew its files; then run systemctl restart choria-broker, on one broker at a time: \
+             docs/maintain.md#restart-a-broker"
+        } else {
+            "run nats-server --signal reload on that server, after renewing its files"
+        }))
     });
     let left = human::days(first.saturating_sub(now));
     let undated = evidence.servers.iter();

@@ -85,6 +85,23 @@ fn ping_interval_of_chorias_broker_is_only_noted() {
 }
 
 #[test]
+fn chorias_broker_is_to_be_restarted_for_a_new_certificate() {
+    for (is_choria, right, wrong) in [
+        (true, "restart choria-broker, on one broker at a time", "reload"),
+        (false, "reload", "restart"),
+    ] {
+        let mut evidence = good::evidence();
+        let server = &mut evidence.servers[0];
+        (server.is_choria, server.certificate_end) = (is_choria, Some(Duration::ZERO));
+
+        let findings = outcome(&evidence, "BROK-023").findings;
+
+        let advice = findings[0].next.as_ref().unwrap().to_string();
+        assert!(advice.contains(right) && !advice.contains(wrong), "{advice}");
+    }
+}
+
+#[test]
 fn transit_that_is_off_is_only_advice() {
     for carrier in ["none", "eu"] {
         let mut evidence = good::evidence();
