@@ -19,10 +19,11 @@ const SOCKET_EXTENSION: &str = "sock";
 pub enum ChoiceError {
     /// There is no gateway.
     #[error(
-        "no gateway found on this machine: no socket in {}\n\
-        try a fabric on this machine:  antiphon lab demo\n\
-        ask a gateway elsewhere:       --admin ssh://HOST, unix:PATH or host:port, or --lab DIR\n\
-        install one on a broker:       antiphon config new --install --region NAME",
+        "run this on a broker: no gateway found on this machine (no socket in {})\n\
+        or ask a gateway from here:     --admin ssh://HOST, unix:PATH or host:port, or --lab DIR\n\
+        if this is a broker:            systemctl status antiphon-gateway\n\
+        on a broker without a gateway:  antiphon config new --install --region NAME\n\
+        try a fabric on this machine:   antiphon lab demo",
         folder.display()
     )]
     None {
@@ -182,6 +183,7 @@ mod tests {
             let failure = only_socket(place).unwrap_err().into_failure();
             assert_eq!(failure.exit, crate::Exit::Unanswered);
             let text = failure.error.to_string();
+            assert!(text.starts_with("run this on a broker"), "{text}");
             assert!(
                 ["antiphon lab demo", "--admin", "config new --install --region NAME"]
                     .iter()
