@@ -18,6 +18,9 @@ use crate::output::CommandLine;
 /// The verdict on a run without violations in which clients sent no requests.
 const NOTHING_SENT: &str = "no requests were made";
 
+/// The name of the built-in scenario, in place of a path.
+pub(crate) const EXAMPLE: &str = "built-in example";
+
 /// The scenario to simulate.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Subject {
@@ -43,7 +46,10 @@ pub struct Run {
 impl Run {
     /// Returns the command line that repeats the run exactly.
     pub fn again(&self) -> CommandLine {
-        let line = CommandLine::new("antiphon sim run").value(&self.subject.file);
+        let mut line = CommandLine::new("antiphon sim run");
+        if self.subject.file != EXAMPLE {
+            line = line.value(&self.subject.file);
+        }
         let line = line.option("--seed", self.outcome.seed);
         let what_if = self.subject.what_if.iter();
         what_if.fold(line, |line, what_if| line.option("--what-if", what_if))

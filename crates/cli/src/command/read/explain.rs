@@ -8,7 +8,7 @@ use std::{
 use antiphon_admin::{Answer, ReportQuery};
 use antiphon_core::{Assumption, ExplainQuery, Explanation, MemberView, RegionId, Snapshot};
 use antiphon_gateway::config::{self, Teams};
-use antiphon_wire::Subject;
+use antiphon_wire::{EventSubject, Identity, Subject};
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -16,7 +16,7 @@ use futures_util::future::join_all;
 use crate::command::{caller_id, runtime};
 use crate::{
     Exit, Failure,
-    output::{Format, screen::message},
+    output::{Format, quoted, screen::message},
     resource::explain,
     simulation::snapshot::SimulatedFabric,
     source::{
@@ -29,6 +29,8 @@ use crate::{
 
 /// The time that a gateway of another region may take to answer.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// The collective in advice, unless the gateway's region has only others.
+const USUAL_COLLECTIVE: &str = "mcollective";
 
 /// The arguments of `antiphon explain`.
 #[derive(Clone, Debug, clap::Args)]
@@ -103,7 +105,7 @@ fn supposition(text: &str) -> Result<Wanted, String> {
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let asked = args.asked()?;
     let answer = match &args.archive {
-        Some(file) => explain_then(file, &asked).map_err(Failure::usage)?,
+        Some(file) => args.explain_then(file, &asked).map_err(Failure::usage)?,
         None => runtime()?.block_on(args.explain(&asked))?,
     };
     let supposed: Vec<String> =
@@ -111,15 +113,6 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     let tables = explain::tables(&answer.content, &supposed);
     args.output.show_either(&tables, &explain::document(&answer, &supposed))?;
     Ok(if answer.content.is_deliverable() { Exit::Good } else { Exit::Problem })
-}
-
-/// Asks a gateway in the snapshot of a simulation.
-fn explain_then(file: &Path, asked: &ExplainQuery) -> anyhow::Result<Answer<Explanation>> {
-    let archive = Archive::read(file)?;
-    let name = || file.display().to_string();
-    SimulatedFabric::of(&archive)
-        .and_then(|moment| moment.explain(&archive.asked, asked))
-        .with_context(name)
 }
 
 /// Asks the gateways that know the rules: one of the region where the message is published, and one
@@ -206,6 +199,44 @@ async fn separates_teams(
 }
 
 impl Args {
+    /// Asks a gateway in the snapshot of a simulation.
+    fn explain_then(
+        &self,
+        file: &Path,
+        asked: &ExplainQuery,
+    ) -> anyhow::Result<Answer<Explanation>> {
+        let archive = Archive::read(file)?;
+        let answer = SimulatedFabric::of(&archive)
+            .and_then(|moment| moment.explain(&archive.asked, asked))
+            .with_context(|| file.display().to_string())?;
+        let own = archive.reports.iter().find(|report| report.core.gateway == archive.asked);
+        if let Some(note) = own.and_then(|report| self.note_for_node(&report.core)) {
+            message(note);
+        }
+        Ok(answer)
+    }
+
+    /// Returns a note with the command for a node, if the argument is not one of Choria's subjects, and
+    /// could be a node's name.
+    fn note_for_node(&self, core: &Snapshot) -> Option<String> {
+        let Subject::Other(name) = Subject::parse(self.subject.as_ref()?).ok()? else {
+            return None;
+        };
+        if EventSubject::try_from(name.as_str()).is_ok()
+            || Identity::try_from(name.as_str()).is_err()
+        {
+            return None;
+        }
+        let own = core.regions.iter().filter(|region| region.ours);
+        let collectives = own.flat_map(|region| region.collectives.iter().chain(&region.observed));
+        let collective = collectives.map(String::as_str).min_by_key(|it| *it != USUAL_COLLECTIVE);
+        let subject = format!("{}.node.{name}", collective.unwrap_or(USUAL_COLLECTIVE));
+        let line = retyped(&name, &subject);
+        Some(format!(
+            "{name} is not one of Choria's subjects. To explain a request to a node of that name, run:\n  {line}"
+        ))
+    }
+
     /// Asks the gateway, and suggests a similar name if one is unknown.
     async fn explain(&self, asked: &ExplainQuery) -> Result<Answer<Explanation>, Failure> {
         let mut gateway = self.admin.connect().await?;
@@ -226,7 +257,9 @@ impl Args {
             let core = gateway.report().await?.core;
             let known = || core.regions.iter().flat_map(|region| &region.collectives);
             let hint = did_you_mean(collective, known().map(String::as_str));
-            if !known().any(|name| name == collective) && !hint.is_empty() {
+            if let Some(note) = self.note_for_node(&core) {
+                message(note);
+            } else if !known().any(|name| name == collective) && !hint.is_empty() {
                 message(format_args!("no region holds a collective {collective}{hint}"));
             }
         }
@@ -284,6 +317,17 @@ impl Args {
             }
         }
     }
+}
+
+/// Returns the command that the user typed, with another subject. It keeps all options, including those
+/// that select the gateway.
+fn retyped(old: &str, new: &str) -> String {
+    let typed = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+    let mut words: Vec<String> = typed.collect();
+    if let Some(subject) = words.iter_mut().skip(1).find(|word| *word == old) {
+        new.clone_into(subject);
+    }
+    words.iter().fold("antiphon".to_owned(), |line, word| format!("{line} {}", quoted(word)))
 }
 
 /// Returns true if clients of Choria Federation publish on this subject.

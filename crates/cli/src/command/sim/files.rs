@@ -9,7 +9,7 @@ use antiphon_sim::Scenario;
 use antiphon_text::{FileKind, read_sound_text_of};
 use anyhow::{Context, ensure};
 
-use crate::Failure;
+use crate::{Failure, simulation::EXAMPLE};
 
 /// A scenario and its file.
 pub(super) struct File {
@@ -28,6 +28,14 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<File>, Failure> {
         }
     }
     Ok(files)
+}
+
+/// Returns the scenario that runs if the user names none. It is built in, because the folder
+/// `simulations` is not installed everywhere.
+pub(super) fn example() -> File {
+    let text = include_str!("../../../../../simulations/three-regions.toml");
+    let scenario = Scenario::parse(EXAMPLE, text).expect("the built-in scenario is valid");
+    File { name: EXAMPLE.to_owned(), text: text.to_owned(), scenario }
 }
 
 /// Reads one file.

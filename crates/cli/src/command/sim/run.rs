@@ -28,8 +28,9 @@ use crate::{
 /// The arguments of `antiphon sim run`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Scenario files, or directories that contain them
-    #[arg(required = true, value_name = "FILE|FOLDER")]
+    /// Scenario files, or directories that contain them [default: a built-in example with the
+    /// regions ap, eu and us]
+    #[arg(value_name = "FILE|FOLDER")]
     paths: Vec<PathBuf>,
     /// Use this seed instead of the ones in the files
     #[arg(long, value_name = "N")]
@@ -63,7 +64,9 @@ pub struct Args {
 /// Runs every scenario with each of its seeds.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let mut cases = Vec::new();
-    for file in files::read(&args.paths)? {
+    let files =
+        if args.paths.is_empty() { vec![files::example()] } else { files::read(&args.paths)? };
+    for file in files {
         cases.extend(cases_of(file, args)?);
     }
     if let Some(path) = &args.snapshot {

@@ -228,6 +228,40 @@ fn reading_commands_read_the_snapshot_of_a_simulation() {
 }
 
 #[test]
+fn first_example_in_the_help_needs_no_checkout() {
+    let help = antiphon(&["sim", "run", "--help"]);
+    let (_, examples) = text(&help.stdout).split_once("Examples:\n").unwrap();
+    let words = shlex::split(examples.lines().next().unwrap()).unwrap();
+    let empty = tempfile::tempdir().unwrap();
+
+    let mut command = Command::new(env!("CARGO_BIN_EXE_antiphon"));
+    command.args(&words[1..]).args(["--seed", "1"]).current_dir(empty.path());
+    let run = command.output().unwrap();
+
+    assert_eq!(code(&run), 0, "{}", text(&run.stderr));
+    assert!(text(&run.stdout).contains("Three regions"), "{}", text(&run.stdout));
+}
+
+#[test]
+fn explain_prints_the_command_for_a_node_that_was_given_as_a_subject() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("quiet.gz").to_str().unwrap().to_owned();
+    antiphon(&["sim", "run", &scenario(&folder, "quiet.toml", QUIET), "--snapshot", &file]);
+    let explain = |subject| antiphon(&["explain", "--from", "eu", subject, "--archive", &file]);
+
+    let wrong = explain("n1.us.example.net");
+
+    assert_eq!(code(&wrong), 2);
+    let advised = shlex::split(text(&wrong.stderr).lines().last().unwrap()).unwrap();
+    let subject = "mcollective.node.n1.us.example.net";
+    assert_eq!(advised, ["antiphon", "explain", "--from", "eu", subject, "--archive", &file]);
+    assert!(text(&explain(subject).stdout).contains("a request for n1.us.example.net"));
+    for subject in [subject, "choria.machine.transition"] {
+        assert_eq!(text(&explain(subject).stderr), "", "{subject}");
+    }
+}
+
+#[test]
 fn a_snapshot_is_of_one_run_and_more_is_asked_of_simulations_only() {
     let folder = tempfile::tempdir().unwrap();
     let (one, two) = (scenario(&folder, "1.toml", QUIET), scenario(&folder, "2.toml", QUIET));
