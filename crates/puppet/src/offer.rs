@@ -124,7 +124,8 @@ mod tests {
             (
                 &[("a.rb", "1")],
                 "task shop::deploy has no program for Unix nodes without Puppet's agent: \
-                    a.rb needs puppet-agent",
+                    a.rb needs puppet-agent; only an agent in /opt/puppetlabs counts, which has \
+                    the fact aio_agent_version, unlike Debian's agent",
             ),
         ] {
             assert_eq!(accept(offered, false).unwrap_err(), problem);

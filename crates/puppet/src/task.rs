@@ -17,6 +17,12 @@ pub struct Task {
     pub files: Vec<TaskFile>,
 }
 
+/// The feature of nodes that have Puppet's agent.
+const PUPPET_AGENT: &str = "puppet-agent";
+/// The explanation for a node without that feature, which may well have a distribution's agent.
+const AGENT_NOTE: &str = "; only an agent in /opt/puppetlabs counts, which has the fact \
+    aio_agent_version, unlike Debian's agent";
+
 /// The kind of system that a node runs on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum System {
@@ -131,7 +137,11 @@ impl Task {
                 )
             };
             let needs = offered.iter().map(needs).collect::<Vec<_>>().join(", ");
-            error(if needs.is_empty() { needs } else { format!(": {needs}") })
+            let mut requirements = offered.iter().flat_map(|program| &program.requirements);
+            let lacks_agent =
+                !features.puppet_agent && requirements.any(|name| name == PUPPET_AGENT);
+            let note = if lacks_agent { AGENT_NOTE } else { "" };
+            error(if needs.is_empty() { needs } else { format!(": {needs}{note}") })
         })?;
         let program = self.files.iter().find(|file| file.filename == chosen.name);
         let program =
@@ -160,7 +170,7 @@ impl Features {
         requirements.iter().all(|requirement| match requirement.as_str() {
             "shell" => self.system == System::Unix,
             "powershell" => self.system == System::Windows,
-            "puppet-agent" => self.puppet_agent,
+            PUPPET_AGENT => self.puppet_agent,
             _ => false,
         })
     }
@@ -270,7 +280,8 @@ mod tests {
         assert_eq!(
             error.to_string(),
             "task shop::deploy has no program for Unix nodes without Puppet's agent: \
-                a.ps1 needs powershell, a.rb needs puppet-agent and shell"
+                a.ps1 needs powershell, a.rb needs puppet-agent and shell; only an agent in \
+                /opt/puppetlabs counts, which has the fact aio_agent_version, unlike Debian's agent"
         );
     }
 }
