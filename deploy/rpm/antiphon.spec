@@ -3,7 +3,7 @@
 Name: antiphon
 Version: %{package_version}
 Release: 1
-Summary: Joins regional Choria/NATS broker clusters into one fabric
+Summary: Choria client and gateway that finish jobs across data centres
 License: Apache-2.0
 # Would also require what the manual's examples need.
 AutoReqProv: no
@@ -13,9 +13,11 @@ Requires: libgcc_s.so.1()(64bit)
 Requires(post): systemd
 
 %description
-A gateway in each region forwards the requests on the region's broker to the
-regions that have the collective, and returns every answer. Clients and nodes
-need no changes. Includes a node server and a client for Choria's protocol.
+A client for Choria that groups the replies of a whole fleet, records which
+nodes a job missed, and finishes the job later. It uses your existing
+client.conf. The package also contains an optional gateway for the brokers,
+which tracks offline nodes and joins data centres, and a node server. It
+starts neither until you configure it.
 
 %install
 cp -a %{content}/. %{buildroot}

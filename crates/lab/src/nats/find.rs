@@ -13,8 +13,8 @@ const VARIABLE: &str = "NATS_SERVER";
 pub enum NatsNotFound {
     /// The binary is in none of the usual places.
     #[error(
-        "cannot find nats-server: install it on the PATH, set {VARIABLE} to its path, or run \
-         `make nats-server` to install it as {}", cache.display()
+        "cannot find nats-server: install it (`apt install nats-server`), or set {VARIABLE} to its \
+         path; in a checkout, `make nats-server` installs it as {}", cache.display()
     )]
     Nowhere {
         /// The path of the project's own copy.
