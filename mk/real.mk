@@ -5,10 +5,11 @@ IGNORED = $(CARGO_TEST) --profile $(TEST_PROFILE) --workspace --test workspace -
 # Builds Choria's own programs with Go.
 WITH_CHORIA = CHORIA="$$(.ci/choria)" && export CHORIA
 
-test-choria: program ## test: Follow docs/join.md, and test events and buckets, with Choria's own programs (root)
+test-choria: program ## test: Follow docs/workstation.md and join.md, and test events and buckets, with Choria's own programs (root)
 	$(WITH_NATS) && $(WITH_CHORIA) && RATE=20 $(IGNORED) real::choria::
 	.ci/debian-packages && .ci/puppetserver && $(WITH_CHORIA) && export DEB_COMPRESS="-Zgzip -z1" \
-	  && package="$$(deploy/debian/build "$(PROGRAM)" target/deb/test)" && tests/choria/walk "$$package"
+	  && package="$$(deploy/debian/build "$(PROGRAM)" target/deb/test)" && tests/choria/workstation "$$package" \
+	  && tests/choria/walk "$$package"
 
 test-choria-cluster: program ## test: Cut the power of one of three Choria brokers, and restart their gateways under load (root)
 	.ci/debian-packages ip openssl puppet && $(WITH_CHORIA) && export DEB_COMPRESS="-Zgzip -z1" \

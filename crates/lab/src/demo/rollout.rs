@@ -6,7 +6,8 @@ use std::{fs, io, path::PathBuf};
 use super::{DemoError, Stage, say};
 use crate::node_config::PUPPET_ERROR;
 
-const ROLLOUT: &str = "req puppet runonce -C roles::web --wait --batch 5 --stop-at 0 --job deploy";
+const ROLLOUT: &str =
+    "req puppet runonce -C roles::web --wait --batch 5 --stop-at 0 --job deploy-4f2a";
 /// The number of nodes that run Puppet at a time.
 const BATCH: usize = 5;
 /// The number of nodes with the class `roles::web`.
@@ -14,7 +15,7 @@ const WEB_SERVERS: usize = 9;
 /// The error with which the deployed code fails to compile.
 const ERROR: &str = "Unknown variable: 'prot'";
 /// The beginning of the command that the stopped rollout advises.
-const RETRY: &str = "jobs retry deploy";
+const RETRY: &str = "jobs retry deploy-4f2a";
 /// The exit code of a rollout that has stopped.
 const STOPPED: i32 = 2;
 
