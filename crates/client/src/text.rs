@@ -9,18 +9,43 @@ use antiphon_playbook::HERE;
 /// The maximum width of a column. One long text must not push all others away, and formatting
 /// panics for widths above 65,535.
 const COLUMN_MAX: usize = 200;
+const ESCAPE: char = '\u{1b}';
 
-/// Converts the line endings of Windows, and replaces all control characters other than line feeds and
-/// tabs, because text from a node must not control the user's terminal.
+/// Removes colours, converts the line endings of Windows, and replaces all control characters other than
+/// line feeds and tabs, because text from a node must not control the user's terminal.
 pub(crate) fn clean(text: &str) -> Cow<'_, str> {
     use antiphon_output::text::clean as printable;
-    if !text.contains('\r') {
+    if !text.contains(['\r', ESCAPE]) {
         return printable(text);
     }
+    let text = without_colours(text);
     // Some programs of Windows end lines with two carriage returns, and agents may remove the last
     // line feed. A carriage return within a line is still replaced, because it would overwrite the line.
     let lines = text.split('\n').map(|line| printable(line.trim_end_matches('\r')));
     Cow::Owned(lines.collect::<Vec<_>>().join("\n"))
+}
+
+/// Removes the sequences that set colours and styles, which Puppet prints even without a terminal.
+pub(crate) fn without_colours(text: &str) -> Cow<'_, str> {
+    if !text.contains(ESCAPE) {
+        return Cow::Borrowed(text);
+    }
+    let (mut plain, mut rest) = (String::new(), text);
+    while let Some(start) = rest.find(ESCAPE) {
+        let (before, sequence) = rest.split_at(start);
+        let length = colour_length(sequence.as_bytes());
+        plain.push_str(before);
+        plain.extend(length.is_none().then_some(ESCAPE));
+        rest = sequence.split_at(length.unwrap_or(1)).1;
+    }
+    Cow::Owned(plain + rest)
+}
+
+/// Returns the length of the colour sequence (ECMA-48's SGR) with which a text begins.
+pub(crate) fn colour_length(text: &[u8]) -> Option<usize> {
+    let parameters = text.strip_prefix(b"\x1b[")?;
+    let count = parameters.iter().position(|byte| !matches!(byte, b'0'..=b'9' | b';' | b':'))?;
+    (parameters.get(count) == Some(&b'm')).then_some(text.len() - parameters.len() + count + 1)
 }
 
 /// Joins the lines of a message, and replaces characters that could control the terminal. With line
@@ -51,6 +76,14 @@ pub(crate) fn column<T: AsRef<str>>(texts: impl Iterator<Item = T>) -> usize {
     texts.map(|text| text.as_ref().chars().count()).max().unwrap_or(0).min(COLUMN_MAX)
 }
 
+/// Returns the number of lines that these take after a terminal has wrapped them.
+pub(crate) fn height_at_terminal<'a>(
+    lines: impl Iterator<Item = &'a str>,
+    columns: usize,
+) -> usize {
+    lines.map(|line| line.chars().count().div_ceil(columns).max(1)).sum()
+}
+
 /// Returns the names of at most `max` nodes, and the number of the others. An empty name means this
 /// host.
 pub fn some_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, max: usize) -> String {
@@ -74,6 +107,13 @@ mod tests {
     #[test]
     fn carriage_returns_are_dropped_only_at_the_end_of_a_line() {
         assert_eq!(clean("a\r\nb\r\r\n\r\nc\rd\r"), "a\nb\n\nc\u{fffd}d");
+    }
+
+    #[test]
+    fn colours_are_removed_and_other_sequences_stay_visible() {
+        assert_eq!(clean("\u{1b}[1;31mError: no\u{1b}[0m\r\n\u{1b}[mé"), "Error: no\né");
+        assert_eq!(clean("\u{1b}[2J \u{1b}[31"), "\u{fffd}[2J \u{fffd}[31");
+        assert_eq!(clean("\u{1b}\u{1b}[m[31m"), "\u{fffd}[31m");
     }
 
     #[test]

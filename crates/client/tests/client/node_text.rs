@@ -26,6 +26,24 @@ async fn line_endings_of_windows_leave_no_mark() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn colours_are_removed_for_people_and_kept_in_json() {
+    const RED: &str = "\u{1b}[1;31mError: no\u{1b}[0m";
+    fn coloured(_: &str, body: &Value) -> Vec<String> {
+        vec![ok(body, json!({"exitcode": 1, "stdout": RED}))]
+    }
+    let (mut client, _) = among(&[("n1", coloured)]).await;
+    let mut out = async |options: &str| {
+        let line = format!("req shell run command=puppet -I n1 {options}");
+        run_in(&mut client, &line, Environment::default()).await
+    };
+    for options in ["", "--group"] {
+        let text = out(options).await.out;
+        assert!(text.contains(" Error: no") && !text.contains(['\u{fffd}', '\u{1b}']), "{text}");
+    }
+    assert_eq!(out("-j").await.json()["replies"][0]["data"]["stdout"], RED);
+}
+
 const FORGED: &str = "first\nFinished processing 9 / 9 hosts";
 
 fn forging(_: &str, body: &Value) -> Vec<String> {

@@ -4,7 +4,7 @@ use antiphon_output::screen::escape_direction_marks;
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
 use crate::grouping::Word;
-use crate::text::clean_line;
+use crate::text::{clean_line, without_colours};
 
 /// The start of the lines below a row's cells.
 pub(super) const INDENT: &str = "    ";
@@ -62,8 +62,9 @@ pub(super) fn pad_left(text: &str, width: usize) -> String {
     " ".repeat(width.saturating_sub(width_of(text))) + text
 }
 
-/// Returns a text without tabs, and without characters that could control the terminal.
+/// Returns a text without tabs and colours, and without characters that could control the terminal.
 pub(super) fn one_line(text: &str) -> String {
+    let text = without_colours(text);
     let text = clean_line(text.trim_end_matches('\r'));
     // The table may go to standard error, and its widths must include the escapes.
     let text = escape_direction_marks(&text);
