@@ -77,6 +77,13 @@ impl Missed {
         self.nodes.values().flat_map(MissedInRegion::names)
     }
 
+    /// Returns the names that [`Self::lines`] has.
+    pub(crate) fn names_in_lines(&self) -> impl Iterator<Item = &str> {
+        let regions = self.nodes.values().take(REGIONS_NAMED);
+        let states = regions.flat_map(|nodes| [&nodes.disconnected, &nodes.stopped, &nodes.silent]);
+        states.flat_map(|names| names.iter().take(NODES_NAMED)).map(String::as_str)
+    }
+
     /// Returns the region of each missed node.
     pub(crate) fn regions_by_node(&self) -> BTreeMap<&str, &str> {
         let regions = self.nodes.iter();

@@ -7,7 +7,7 @@ use super::session::Session;
 use crate::console::Console;
 use crate::job::Job;
 use crate::one_line;
-use crate::outcome::{Ending, JobRun, JobUse, Offer, Options, Run, Verdict, decide};
+use crate::outcome::{Ending, JobRun, JobUse, Offer, Options, Outcome, Run, Verdict, decide};
 use crate::shortfall::Shortfall;
 
 /// Ends a command whose nodes have this result. Returns its exit code.
@@ -17,11 +17,20 @@ pub(super) fn with_result(
     job: JobUse<'_>,
     console: &mut Console,
 ) -> Exit {
+    print_outcome(nodes, shortfall, job, console).exit
+}
+
+fn print_outcome(
+    nodes: Verdict,
+    shortfall: &Shortfall,
+    job: JobUse<'_>,
+    console: &mut Console,
+) -> Outcome {
     let options =
         Options { is_at_terminal: console.progress, is_interrupted: console.stop.is_cancelled() };
     let outcome = decide(&Ending { nodes, shortfall, job, options });
     outcome.lines.iter().for_each(|line| console.say(line));
-    outcome.exit
+    outcome
 }
 
 /// Ends a command that has found nothing. Returns its error, which mentions missing regions.
@@ -63,6 +72,7 @@ pub(super) fn with_job<E>(
         settings.and_then(|settings| job.store(settings).err()).map(|error| one_line(&error));
     let job_run = JobRun { job: &job, run, is_strict: client.is_strict, save_error, store_error };
     let nodes = *result.as_ref().unwrap_or(&Verdict::Partial);
-    let exit = with_result(nodes, shortfall, JobUse::Run(job_run), session.console);
-    result.map(|_| exit)
+    let outcome = print_outcome(nodes, shortfall, JobUse::Run(job_run), session.console);
+    session.remind_after(&outcome.lines);
+    result.map(|_| outcome.exit)
 }

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use crate::client::Client;
 use crate::console::Console;
 use crate::render::Layout;
-use crate::text::clean_line;
+use crate::text::{clean_line, cut, height_at_terminal};
+
+const REMINDER_LINES_MAX: usize = 3;
 
 /// The means by which a command asks nodes, and talks to its user.
 pub(super) struct Session<'a> {
@@ -15,8 +17,16 @@ pub(super) struct Session<'a> {
     pub(super) dismissed_regions: BTreeSet<String>,
     /// The message that follows the closing lines of the command.
     pub(super) last_line: Option<String>,
+    pub(super) reminder: Option<Reminder>,
     /// The notes that were printed. Limit: a few for each region.
     notes: BTreeSet<String>,
+}
+
+/// The part of a table that is printed again if the closing lines push it off the screen.
+pub(super) struct Reminder {
+    pub(super) text: String,
+    /// The lines that the terminal has left below the table.
+    pub(super) free_lines: usize,
 }
 
 impl<'a> Session<'a> {
@@ -26,6 +36,7 @@ impl<'a> Session<'a> {
             console,
             dismissed_regions: BTreeSet::new(),
             last_line: None,
+            reminder: None,
             notes: BTreeSet::new(),
         }
     }
@@ -34,6 +45,17 @@ impl<'a> Session<'a> {
     pub(super) fn end(&mut self) {
         if let Some(line) = self.last_line.take() {
             self.console.say(&line);
+        }
+    }
+
+    /// Prints the reminder, unless the screen has room for these closing lines.
+    pub(super) fn remind_after(&mut self, lines: &[String]) {
+        let Some((reminder, terminal)) = self.reminder.take().zip(self.client.terminal) else {
+            return;
+        };
+        let lines = lines.iter().map(String::as_str);
+        if height_at_terminal(lines, terminal.columns) > reminder.free_lines {
+            self.console.say(&cut(&reminder.text, REMINDER_LINES_MAX * terminal.columns));
         }
     }
 

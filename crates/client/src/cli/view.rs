@@ -8,18 +8,20 @@ use std::io::Write as _;
 use antiphon_output::human;
 
 pub(super) use self::census::{Fleet, Replies};
-use super::session::Session;
+use super::session::{Reminder, Session};
 use super::{CommandError, FormatArgs, Verdict, region};
 use crate::console::Console;
 use crate::ddl::Action;
 use crate::environment::Terminal;
-use crate::grouping::Columns;
+use crate::grouping::{Columns, Groups, Status};
+use crate::job::{Job, State};
+use crate::missed::Missed;
 use crate::options::Options;
 use crate::outputs::Output;
-use crate::render::{Form, Space, groups_text};
+use crate::render::{Form, Space, Table};
 use crate::rpc::Gathered;
 use crate::show_if::Condition;
-use crate::text::some_nodes;
+use crate::text::{height_at_terminal, some_nodes};
 
 /// The lines of a terminal around a table: the command, the discovery, the progress bar, the statistics,
 /// the line about failures, and the next prompt.
@@ -30,6 +32,8 @@ const CLOSING_LINES: usize = 4;
 const TABLE_LINES_MIN: usize = 8;
 /// The number of nodes that the last line about failures names.
 const FAILED_NAMED: usize = 2;
+/// The number of waiting nodes that the closing lines are sure to name.
+const WAITING_NAMED: usize = 100;
 /// The number of names in the warning about nodes that share a name.
 const NAMESAKES_NAMED: usize = 20;
 
@@ -167,8 +171,31 @@ impl View {
         });
         let names_failures =
             self.conditions.is_empty() || stream == Stream::Err || fleet.is_followed();
-        groups_text(&groups, Form { space, has_regions, names_failures, style: console.style })
+        // Messages then follow on the same screen.
+        let terminal = client.terminal.filter(|_| console.progress);
+        let names_missed =
+            terminal.is_none() || !names_all_missed(&shortfall.missed, &client.job, &groups);
+        let form = Form { space, has_regions, names_failures, names_missed, style: console.style };
+        let Table { text, commonest_failure } = Table::of(&groups, form);
+        let taken = SURROUNDING_LINES + text.lines().count();
+        session.reminder = commonest_failure.zip(terminal).map(|(text, terminal)| Reminder {
+            text,
+            free_lines: terminal.lines.saturating_sub(taken),
+        });
+        text
     }
+}
+
+/// Returns true if the closing lines about the missed nodes name all of them that the table has.
+fn names_all_missed(missed: &Missed, job: &Job, groups: &Groups<'_>) -> bool {
+    // Later runs of a job also name the nodes for which it waits.
+    let states = [State::Missed, State::Absent].into_iter().filter(|_| job.has_earlier_runs());
+    let waiting = states.flat_map(|state| job.progress().in_state(state).take(WAITING_NAMED));
+    let named: BTreeSet<_> = missed.names_in_lines().chain(waiting.map(|it| it.as_str())).collect();
+    let rows = [Status::Missed, Status::MaybeMissed].map(|status| groups.others.get(&status));
+    rows.into_iter().flatten().all(|members| {
+        members.unnamed.is_empty() && members.nodes.iter().all(|node| named.contains(node.name))
+    })
 }
 
 /// Returns the verdict on the replies. Warns of silent nodes that the statistics lack, because a node of the
@@ -203,7 +230,5 @@ pub(super) fn mention_failures(fleet: &Fleet<'_>, session: &mut Session<'_>) {
 
 /// Returns true if the beginning of a text is no longer on the screen, below which the prompt follows.
 fn has_scrolled(text: &str, terminal: Terminal) -> bool {
-    let lines = text.lines().take(terminal.lines);
-    let heights = lines.map(|line| line.chars().count().div_ceil(terminal.columns).max(1));
-    heights.sum::<usize>() >= terminal.lines
+    height_at_terminal(text.lines().take(terminal.lines), terminal.columns) >= terminal.lines
 }

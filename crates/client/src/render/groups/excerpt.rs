@@ -22,7 +22,7 @@ use super::pattern::{Agreement, Patterns};
 
 /// The start of the further lines of a value. It keeps a node's text from passing for a row.
 const QUOTE: &str = "    | ";
-/// The same for the rest of a wrapped line whose beginning is left out.
+/// The same for the rest of a wrapped line or a message whose beginning is left out.
 const QUOTE_REST: &str = " ...| ";
 /// The start of a line that the first value has, and this one lacks.
 const LACKS: &str = "    lacks | ";
@@ -36,8 +36,18 @@ const SHARED_LINES_MAX: usize = 3;
 /// A value that is printed below its row.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LongValue<'a> {
-    pub(super) name: &'a str,
+    /// `None` for the further lines of a message that begins in the row's label.
+    pub(super) name: Option<&'a str>,
     pub(super) text: &'a str,
+    /// The text without its names, times and numbers. Empty unless rows were merged by their shapes.
+    pub(super) wording: &'a str,
+}
+
+/// The lines on which most nodes agree: exactly, and apart from names, times and numbers.
+#[derive(Clone, Copy)]
+pub(super) struct Agreements<'p> {
+    pub(super) texts: &'p Patterns<'p>,
+    pub(super) wordings: &'p Patterns<'p>,
 }
 
 /// A long value that has been compared with the others in its column.
@@ -86,44 +96,62 @@ impl LongValue<'_> {
         }
         let mut wrapped = Vec::new();
         for line in self.text.trim_end().lines() {
-            lines::wrap(line, width - QUOTE.len(), &mut wrapped);
+            lines::wrap(line, text_width(width), &mut wrapped);
         }
         let quoted = wrapped.iter().map(|line| quote(QUOTE, line));
-        [format!("{INDENT}{}:", self.name)].into_iter().chain(quoted).collect()
+        self.name.map(|name| format!("{INDENT}{name}:")).into_iter().chain(quoted).collect()
     }
 
-    /// Returns the number of lines that the shortest excerpt needs at most.
-    pub(super) fn least_height(self, width: usize) -> usize {
-        if self.on_one_line(width).is_some() { 1 } else { 2 }
+    /// Returns the number of lines that an excerpt with `lines_max` lines needs at most.
+    pub(super) fn height(self, width: usize, lines_max: usize) -> usize {
+        if self.on_one_line(width).is_some() {
+            return 1;
+        }
+        // The usual case needs no wrapping.
+        if self.name.is_some() && lines_max == 1 {
+            return 2;
+        }
+        self.lines(width).len().min(1 + lines_max)
     }
 
     fn on_one_line(self, width: usize) -> Option<String> {
-        let lead = format!("{INDENT}{}: ", self.name);
+        let lead = format!("{INDENT}{}: ", self.name?);
         lines::cell(self.text, width.saturating_sub(width_of(&lead))).map(|text| lead + &text)
     }
 
-    fn pieces(self, patterns: &Patterns<'_>, width: usize) -> Vec<Piece> {
-        let mut agreements = patterns.agreements(self.name, self.text).into_iter();
+    fn pieces(self, agreements: Agreements<'_>, width: usize) -> Vec<Piece> {
+        let name = self.name.unwrap_or_default();
+        let mut exact = agreements.texts.agreements(name, self.text).into_iter();
+        let mut in_words = agreements.wordings.agreements(name, self.wording).into_iter();
         let mut pieces = Vec::new();
         let mut wrapped = Vec::new();
         for (number, line) in (1..).zip(self.text.trim_end().lines()) {
-            lines::wrap(line, width - QUOTE.len(), &mut wrapped);
-            let agreement = agreements.next().unwrap_or(Agreement::All);
+            lines::wrap(line, text_width(width), &mut wrapped);
+            let agreement = match (exact.next(), in_words.next()) {
+                (None | Some(Agreement::None), Some(odd @ Agreement::AllBut(_))) => odd,
+                (None, Some(_)) => Agreement::None,
+                (exact, _) => exact.unwrap_or(Agreement::All),
+            };
             pieces.extend(wrapped.drain(..).map(|text| Piece { number, agreement, text }));
         }
         pieces
     }
 }
 
+/// Returns the width that a table leaves for the lines of a long value.
+pub(super) fn text_width(width: usize) -> usize {
+    width - QUOTE.len()
+}
+
 /// Compares the long values of all rows on a screen, column by column. Returns an excerpt for each.
 pub(super) fn compare<'a>(
     rows: Vec<Vec<LongValue<'a>>>,
-    patterns: &Patterns<'_>,
+    agreements: Agreements<'_>,
     width: usize,
 ) -> Vec<Vec<Excerpt<'a>>> {
     let excerpt = |value: LongValue<'a>| Excerpt {
         value,
-        pieces: value.pieces(patterns, width),
+        pieces: value.pieces(agreements, width),
         role: Role::Alone,
         differences: Vec::new(),
     };
@@ -131,7 +159,9 @@ pub(super) fn compare<'a>(
         rows.into_iter().map(|values| values.into_iter().map(excerpt).collect()).collect();
     let mut columns = BTreeMap::<_, Vec<_>>::new();
     for excerpt in rows.iter_mut().flatten() {
-        columns.entry(excerpt.value.name).or_default().push(excerpt);
+        if let Some(name) = excerpt.value.name {
+            columns.entry(name).or_default().push(excerpt);
+        }
     }
     columns.values_mut().for_each(|column| compare_column(column));
     rows
@@ -140,6 +170,14 @@ pub(super) fn compare<'a>(
 fn compare_column(column: &mut [&mut Excerpt<'_>]) {
     let [first, later @ ..] = column else { return };
     if later.is_empty() {
+        // In a merged row, the lines with marks matter more than the first ones.
+        let varying =
+            first.pieces.iter().enumerate().filter(|(_, it)| it.agreement != Agreement::All);
+        let varying = varying.filter_map(|(position, _)| Difference::at(position, &first.pieces));
+        if !first.value.wording.is_empty() {
+            first.differences = varying.collect();
+            first.role = if first.differences.is_empty() { Role::Alone } else { Role::First };
+        }
         return;
     }
     let mut holders = HashMap::<_, usize>::new();
@@ -241,9 +279,10 @@ impl Difference {
 impl Excerpt<'_> {
     /// Returns the name of the value, and at most `lines_max` of its lines.
     pub(super) fn text(&self, width: usize, lines_max: usize) -> Text {
+        let Some(name) = self.value.name else { return self.last_lines(1 + lines_max) };
         if self.role == Role::Respaced {
             let mut lines = Vec::new();
-            lines::wrap(&format!("{INDENT}{}: {RESPACED}", self.value.name), width, &mut lines);
+            lines::wrap(&format!("{INDENT}{name}: {RESPACED}"), width, &mut lines);
             return Text { lines, is_cut: true };
         }
         if self.pieces.len() <= lines_max || self.value.on_one_line(width).is_some() {
@@ -276,9 +315,25 @@ impl Excerpt<'_> {
         Text { lines, is_cut: true }
     }
 
+    /// Returns the last lines that fit, because a program prints the reason for its failure last.
+    fn last_lines(&self, lines_max: usize) -> Text {
+        let mut pieces = self.pieces.as_slice();
+        while let [first, .., last] = pieces
+            && pieces.len() > lines_max
+            && first.number < last.number
+        {
+            pieces = pieces.split_at(pieces.partition_point(|it| it.number == first.number)).1;
+        }
+        let starts = [if pieces.len() < self.pieces.len() { QUOTE_REST } else { QUOTE }];
+        let starts = starts.into_iter().chain(std::iter::repeat(QUOTE));
+        let lines = starts.zip(pieces).take(lines_max).map(|(start, it)| quote(start, &it.text));
+        Text { lines: lines.collect(), is_cut: self.pieces.len() > lines_max }
+    }
+
     /// Returns the line with the name of the value, and the numbers of lines that are left out.
     fn heading(&self, differing: usize, others: usize, width: usize) -> String {
-        let heading = |lines: String| format!("{INDENT}{}: ({lines} not shown)", self.value.name);
+        let name = self.value.name.unwrap_or_default();
+        let heading = |lines: String| format!("{INDENT}{name}: ({lines} not shown)");
         let shared = human::count(others as u64, "shared line");
         let exact = match differing {
             _ if self.role == Role::Alone || others == 0 => None,

@@ -84,7 +84,7 @@ impl<'g> Layout<'g> {
         let regions = Regions::new(&totals, free.saturating_sub(LABEL_WIDTH), form);
         let room = (free - regions.width()).saturating_sub(NAMES_WIDTH_MIN + GAP.len());
         let room = room.max(LABEL_WIDTH);
-        let columns = columns(groups, room);
+        let columns = columns(groups, rows, room);
         let cells = width_together(columns.iter().filter_map(|column| column.width));
         let message_width = room.min(width.max(WIDTH) - BESIDE_MESSAGE_WIDTH);
         let labels = rows.all().filter_map(|row| row.label_width(message_width));
@@ -189,14 +189,14 @@ pub(super) fn region_name(region: Option<&str>) -> String {
 
 /// Returns the columns for the values. While they need more than `room`, the widest one gets narrower,
 /// and its longest values move below their rows.
-fn columns(groups: &Groups<'_>, room: usize) -> Vec<Column> {
+fn columns(groups: &Groups<'_>, rows: &Rows<'_>, room: usize) -> Vec<Column> {
     let names = groups.columns.iter();
     let names: Vec<_> = names
         .map(|name| crate::text::cut(&lines::one_line(name), HEADING_CHARACTERS_MAX))
         .collect();
     let possible = |(index, name): (usize, &String)| {
-        let values = groups.values.iter().filter_map(|(values, _)| values.get(index));
-        possible_widths(values.map(|value| &**value), width_of(&name.to_uppercase()), room)
+        let values = rows.values.iter().map(|row| row.value(index));
+        possible_widths(values, width_of(&name.to_uppercase()), room)
     };
     let mut widths: Vec<_> = names.iter().enumerate().map(possible).collect();
     while width_together(widths.iter().filter_map(|widths| widths.last().copied())) > room {

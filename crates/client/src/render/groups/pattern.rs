@@ -12,7 +12,7 @@ use std::collections::{BTreeSet, HashMap};
 use super::layout::Layout;
 use super::lines::width_of;
 use super::row::Row;
-use crate::grouping::Groups;
+use super::shape::wording_of_column;
 
 /// The number of nodes from which a pattern is learned.
 const SAMPLE_NODES: u64 = 64;
@@ -61,25 +61,43 @@ enum Step {
 }
 
 impl<'g> Patterns<'g> {
-    /// Learns the patterns, and marks the odd ones among `rows`, which are those of `groups.values`.
-    pub(super) fn learn(groups: &'g Groups<'_>, layout: &Layout<'_>, rows: &mut [Row<'_>]) -> Self {
-        let mut patterns = Self::default();
-        let all: u64 = groups.values.iter().map(|(_, members)| members.count()).sum();
+    /// Learns the patterns of the values, and marks the odd ones among `rows`.
+    pub(super) fn of_values(layout: &Layout<'_>, rows: &mut [Row<'g>]) -> Self {
+        let (patterns, oddities) = Self::learn(layout, rows, Row::value);
+        for (row, oddity) in oddities {
+            if let Some(row) = rows.get_mut(row) {
+                row.oddity = Some(row.oddity.map_or(oddity, |other| other.min(oddity)));
+            }
+        }
+        patterns
+    }
+
+    /// Learns the patterns of the wordings. Most nodes may agree on the words of a line that has a time.
+    pub(super) fn of_wordings(layout: &Layout<'_>, rows: &[Row<'g>]) -> Self {
+        Self::learn(layout, rows, |row, column| wording_of_column(row.wording, column)).0
+    }
+
+    /// Returns the patterns of the texts in each column, and the index of the row of each odd departure.
+    fn learn(
+        layout: &Layout<'_>,
+        rows: &[Row<'g>],
+        text: fn(&Row<'g>, usize) -> &'g str,
+    ) -> (Self, Vec<(usize, Oddity)>) {
+        let (mut patterns, mut oddities) = (Self::default(), Vec::new());
+        let sizes: Vec<_> = rows.iter().map(|row| row.members.count()).collect();
+        let all: u64 = sizes.iter().sum();
         for (index, column) in layout.columns.iter().enumerate() {
-            let values = groups.values.iter().map(|(values, members)| {
-                (values.get(index).map_or("", |value| &**value), members.count())
-            });
+            let values = rows.iter().zip(&sizes).map(|(row, nodes)| (text(row, index), *nodes));
             let Some(mut pattern) = Pattern::of(&sample(values.clone(), all)) else { continue };
             for (row, position) in pattern.count_departures(values) {
                 let nodes = pattern.departures_at(position);
-                if let Some(row) = rows.get_mut(row).filter(|_| nodes <= all / ODD_ONE_IN) {
-                    let oddity = Oddity { nodes, pattern: patterns.0.len(), position };
-                    row.oddity = Some(row.oddity.map_or(oddity, |other| other.min(oddity)));
+                if nodes <= all / ODD_ONE_IN {
+                    oddities.push((row, Oddity { nodes, pattern: patterns.0.len(), position }));
                 }
             }
             patterns.0.push((column.name.clone(), pattern));
         }
-        patterns
+        (patterns, oddities)
     }
 
     /// Returns the agreement on each line of a value, or nothing if its column has no pattern.

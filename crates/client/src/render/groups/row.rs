@@ -4,10 +4,13 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_output::human;
+
 use super::excerpt::LongValue;
 use super::layout::{BELOW, GAP, Layout, Regions, region_name};
 use super::lines::{self, Filled, INDENT, Text, fill, pad, pad_left, width_of};
 use super::pattern::Oddity;
+use super::shape::wording_of_column;
 use super::sum_label::{Kind, Summary};
 use crate::grouping::{Members, Ranges, Word};
 
@@ -15,6 +18,11 @@ use crate::grouping::{Members, Ranges, Word};
 const NAME_CELL_LINES_MAX: usize = 3;
 /// The label of successful replies that have no value to show.
 const OK: &str = "ok";
+const NAMED_BELOW: &str = "named below";
+/// The label of nodes that have failed in this run.
+pub(super) const FAILED: &str = "failed";
+/// The name of the only value of a failure.
+pub(super) const MESSAGE: &str = "message";
 
 /// The maximum number of lines for the parts of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +39,7 @@ impl Detail {
 }
 
 /// The beginning of a row.
+#[derive(Clone, Copy)]
 pub(super) enum Label<'g> {
     /// The value for each column.
     Values(&'g [Cow<'g, str>]),
@@ -55,8 +64,14 @@ pub(super) struct Row<'g> {
     pub(super) members: Cow<'g, Members<'g>>,
     /// The text that replaces a long list of names at a terminal, such as "all others".
     pub(super) stand_in: Option<&'static str>,
+    /// True if the lines after the table name its nodes.
+    pub(super) are_names_elsewhere: bool,
     /// The rarest way in which its long values differ from those of most nodes. Only set at a terminal.
     pub(super) oddity: Option<Oddity>,
+    /// Its values without their names, times and numbers. Empty unless rows were merged by their shapes.
+    pub(super) wording: &'g str,
+    /// The lines that each of its long values keeps, if this is the commonest failure at a terminal.
+    pub(super) pinned_lines: Option<usize>,
     /// Folded only once, although a row may be tried with several amounts of detail.
     ranges: OnceCell<Ranges<'g>>,
 }
@@ -79,9 +94,56 @@ impl<'g> Row<'g> {
             label,
             members: Cow::Owned(members),
             stand_in: None,
+            are_names_elsewhere: false,
             oddity: None,
+            wording: "",
+            pinned_lines: None,
             ranges: OnceCell::new(),
         }
+    }
+
+    /// Returns this row for another choice of rows.
+    pub(super) fn borrowed(&self) -> Row<'_> {
+        let Self { oddity, are_names_elsewhere, .. } = *self;
+        Row { oddity, are_names_elsewhere, ..Row::new(self.label, &self.members) }
+    }
+
+    /// Returns a row of the same kind with other values, or another message.
+    pub(super) fn with_values(self, values: &'g [Cow<'g, str>], members: &'g Members<'g>) -> Self {
+        let label = match self.label {
+            Label::Values(_) => Label::Values(values),
+            Label::Gap(text, _) => Label::Gap(text, values.first().map_or("", |value| value)),
+            Label::Count(_) | Label::Blind(..) | Label::Sum(_) => self.label,
+        };
+        Self::new(label, members)
+    }
+
+    /// Returns the value in a column. A message counts as the value in all of them.
+    pub(super) fn value(&self, column: usize) -> &'g str {
+        match self.label {
+            Label::Values(values) => values.get(column).map_or("", |value| value),
+            Label::Gap(_, message) => message,
+            Label::Count(_) | Label::Blind(..) | Label::Sum(_) => "",
+        }
+    }
+
+    /// Returns true if its nodes have reported a failure, in this run or an earlier one.
+    pub(super) fn has_failed(&self) -> bool {
+        matches!(self.label, Label::Gap(text, _) if text.starts_with(FAILED))
+    }
+
+    /// Returns the maximum number of lines for each of its long values.
+    pub(super) fn value_lines(&self, detail: Detail) -> usize {
+        detail.value_lines.max(self.pinned_lines.unwrap_or(0))
+    }
+
+    /// Returns the commonest failure on one line, if this is its row.
+    pub(super) fn reminder(&self) -> Option<String> {
+        let mut lines = self.value(0).lines().map(str::trim);
+        let first = lines.next().filter(|_| self.pinned_lines.is_some() && self.has_failed())?;
+        let nodes = human::count(self.members.count(), "node");
+        let last = lines.next_back().map(|last| format!(": {last}")).unwrap_or_default();
+        Some(format!("Most common failure ({nodes}): {first}{last}"))
     }
 
     /// Returns the width of a label that spans the columns of the values. It includes a message that fits
@@ -91,7 +153,7 @@ impl<'g> Row<'g> {
             Label::Values(_) | Label::Sum(_) => None,
             Label::Count(text) | Label::Blind(text, _) => Some(text.len()),
             Label::Gap(text, message) => {
-                Some(with_message(text, message, room).map_or(text.len(), |text| width_of(&text)))
+                Some(with_message(text, message, room).map_or(text.len(), |(it, _)| width_of(&it)))
             }
         }
     }
@@ -141,7 +203,12 @@ impl<'g> Row<'g> {
                 for (index, (column, text)) in layout.columns.iter().zip(*values).enumerate() {
                     let cell = layout.cell(index, text);
                     if cell.is_none() {
-                        below.long_values.push(LongValue { name: &column.name, text });
+                        let wording = wording_of_column(self.wording, index);
+                        below.long_values.push(LongValue {
+                            name: Some(&column.name),
+                            text,
+                            wording,
+                        });
                     }
                     cells.extend(column.width.map(|it| pad(cell.as_deref().unwrap_or(BELOW), it)));
                 }
@@ -150,11 +217,12 @@ impl<'g> Row<'g> {
             Label::Sum(summary) => summary.fitted_label(layout, below),
             Label::Count(text) => pad(text, width),
             Label::Gap(text, message) => {
-                let text = with_message(text, message, width).unwrap_or_else(|| {
-                    let value = LongValue { name: "message", text: message };
-                    below.long_values.extend((!message.is_empty()).then_some(value));
-                    (*text).to_owned()
-                });
+                let (text, name, rest) = match with_message(text, message, width) {
+                    Some((text, rest)) => (text, None, rest),
+                    None => ((*text).to_owned(), Some(MESSAGE), *message),
+                };
+                let value = LongValue { name, text: rest, wording: "" };
+                below.long_values.extend((!rest.is_empty()).then_some(value));
                 layout.style.yellow(&pad(&text, width))
             }
             Label::Blind(text, _) => layout.style.yellow(&pad(text, width)),
@@ -185,6 +253,10 @@ impl<'g> Row<'g> {
     }
 
     fn names(&self, layout: &Layout<'_>, detail: Detail) -> Names {
+        if self.are_names_elsewhere {
+            let text = (NAMED_BELOW.len() <= layout.names_width()).then(|| NAMED_BELOW.to_owned());
+            return Names { in_column: Vec::from_iter(text), ..Names::default() };
+        }
         let (total, names): (u64, Vec<&str>) = match &self.label {
             Label::Count(_) => return Names::default(),
             Label::Blind(_, regions) => (regions.len() as u64, regions.iter().copied().collect()),
@@ -239,10 +311,12 @@ impl<'g> Row<'g> {
     }
 }
 
-/// Returns a label followed by its message, if that fits.
-fn with_message(label: &str, message: &str, width: usize) -> Option<String> {
-    let message = lines::cell(message, width.checked_sub(label.len() + ": ".len())?)?;
-    (!message.is_empty()).then(|| format!("{label}: {message}"))
+/// Returns a label followed by the first line of its message, if that fits, and the other lines.
+fn with_message<'m>(label: &str, message: &'m str, width: usize) -> Option<(String, &'m str)> {
+    let message = message.trim();
+    let (first, rest) = message.split_once('\n').unwrap_or((message, ""));
+    let first = lines::cell(first, width.checked_sub(label.len() + ": ".len())?)?;
+    (!first.is_empty()).then(|| (format!("{label}: {first}"), rest))
 }
 
 /// Returns the lines that list a row's regions, beginning with those that have most of its nodes.

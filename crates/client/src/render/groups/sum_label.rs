@@ -48,7 +48,7 @@ impl<'g> Summary<'g> {
         if let (None, Kind::Value(text), Some(column)) =
             (&shared, self.kind, layout.columns.first())
         {
-            below.long_values.push(LongValue { name: &column.name, text });
+            below.long_values.push(LongValue { name: Some(&column.name), text, wording: "" });
         }
         let shared = shared.unwrap_or_else(|| BELOW.to_owned());
         let short =

@@ -7,7 +7,8 @@
 //!
 //! Among rows and among families, the most frequent and the rarest take turns. The former show what is
 //! normal, and the latter are what the user is looking for. But rows with an [`Oddity`] come right after
-//! the first normal one, because sizes mean nothing if each node has its own row.
+//! the first normal one, because sizes mean nothing if each node has its own row. The commonest failure is
+//! *pinned*: it keeps its row before anything else gets a line.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -104,6 +105,7 @@ fn families<'r, 'g>(rows: &'r [Row<'g>]) -> Vec<Family<'r, 'g>> {
             families.push(Family { kind, rows: Vec::new(), nodes: 0, kept: Vec::new() });
         }
         let family = families.get_mut(position).expect("each kind has a family");
+        family.kept.extend(row.pinned_lines.map(|_| family.rows.len()));
         family.rows.push(row);
         family.nodes = family.nodes.saturating_add(row.members.count());
     }
@@ -119,7 +121,9 @@ fn merge_families<'g>(
 ) -> Option<Row<'g>> {
     let mut free = height.saturating_sub(1);
     let mut kept = HashSet::new();
-    for (index, family) in by_interest(families, |family| family.nodes, Family::oddity) {
+    let pinned = families.iter().enumerate().filter(|(_, family)| !family.kept.is_empty());
+    let others = by_interest(families, |family| family.nodes, Family::oddity);
+    for (index, family) in pinned.chain(others.filter(|(_, family)| family.kept.is_empty())) {
         let needed = family.least_height(measure);
         // A table without any value would be useless, even on a tiny screen.
         if needed > free && !kept.is_empty() {
@@ -152,7 +156,8 @@ fn keep_rows(families: &mut [&mut Family<'_, '_>], measure: Measure<'_>, mut fre
     let rows_max = free + 2;
     let turns = families.iter().map(|family| {
         let order = by_interest(&family.rows, |row| row.members.count(), |row| row.oddity);
-        order.map(|(index, _)| index).take(rows_max).collect::<Vec<_>>()
+        let order = order.map(|(index, _)| index).filter(|index| !family.kept.contains(index));
+        family.kept.iter().copied().chain(order).take(rows_max).collect::<Vec<_>>()
     });
     let turns: Vec<_> = turns.collect();
     let mut has_grown = true;
@@ -240,17 +245,21 @@ impl<'r, 'g> Family<'r, 'g> {
         self.rows.iter().map(|row| row.oddity).min().flatten()
     }
 
-    /// Returns the number of lines that the family needs at least.
+    /// Returns the number of lines that the family needs at least, while it keeps only a pinned row.
     fn least_height(&self, measure: Measure<'_>) -> usize {
+        if let Some(pinned) = self.kept.first().and_then(|index| self.rows.get(*index)) {
+            return measure.row(pinned) + self.sum_height(1, measure);
+        }
         match self.rows.as_slice() {
             [only] => measure.row(only).min(self.sum_height(0, measure)),
             _ => self.sum_height(0, measure),
         }
     }
 
-    /// Returns true if the family has one row, which a sum would not make shorter.
+    /// Returns true if the family has one row that is not kept yet, and that a sum would not make shorter.
     fn is_one_short_row(&self, measure: Measure<'_>) -> bool {
-        matches!(self.rows.as_slice(), [only] if measure.row(only) <= self.sum_height(0, measure))
+        self.kept.is_empty()
+            && matches!(self.rows.as_slice(), [only] if measure.row(only) <= self.sum_height(0, measure))
     }
 
     /// Returns the number of lines of the row that sums up all but `kept` rows.
@@ -289,7 +298,9 @@ impl<'r, 'g> Family<'r, 'g> {
 impl Measure<'_> {
     fn row(self, row: &Row<'_>) -> usize {
         let start = row.start(self.layout, self.detail);
-        let values = start.long_values.iter().map(|value| value.least_height(self.layout.width));
+        let lines_max = row.value_lines(self.detail);
+        let values =
+            start.long_values.iter().map(|value| value.height(self.layout.width, lines_max));
         start.text.lines.len() + values.sum::<usize>()
     }
 

@@ -1,4 +1,5 @@
 mod last_run;
+mod shapes;
 mod shortening;
 
 use std::collections::BTreeMap;
@@ -6,13 +7,19 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 
+use super::fit::SHORTENED;
 use super::lines::width_of;
 use super::*;
 use crate::grouping::{Census, Columns, Node};
 use crate::outputs::Output;
 
-const PIPE: Form =
-    Form { space: None, has_regions: true, names_failures: true, style: Style::Plain };
+const PIPE: Form = Form {
+    space: None,
+    has_regions: true,
+    names_failures: true,
+    names_missed: true,
+    style: Style::Plain,
+};
 const TERMINAL: Form = Form { space: Some(Space { columns: 80, lines: 18 }), ..PIPE };
 
 /// A node with its region, and its reply or what it has instead.
@@ -37,6 +44,10 @@ fn census(entries: &[Entry]) -> Census<'_> {
 fn columns(action: &str) -> Columns {
     let (agent, action) = action.split_once(' ').unwrap();
     Columns::of_action(agent, crate::ddl::find(agent, &[]).unwrap().action(action).unwrap())
+}
+
+fn groups_text(groups: &Groups<'_>, form: Form) -> String {
+    Table::of(groups, form).text
 }
 
 fn table(action: &str, entries: &[Entry], form: Form) -> String {

@@ -1,5 +1,7 @@
 //! The table of `--group` counts every node of a job, and shows the regions that it has not reached.
 
+use antiphon_client::Environment;
+
 use super::{Site, Us};
 use crate::grouping::{rows, run_in};
 use crate::nodes::failing;
@@ -8,6 +10,14 @@ use crate::support::Ended;
 impl Site {
     pub(super) async fn run_with_options(&self, line: &str) -> Ended {
         run_in(&mut self.client(&[]).await, line, self.environment(&[])).await
+    }
+
+    /// Runs a command line at a terminal with 80 columns and this many lines.
+    async fn run_on_screen(&self, line: &str, lines: u16) -> Ended {
+        let home = self.home.path().to_str().unwrap();
+        let variables = [("HOME", home), ("TERM", "xterm")].map(|(a, b)| (a.into(), b.into()));
+        let environment = Environment::new(variables, self.home.path().to_owned());
+        run_in(&mut self.client(&[]).await, line, environment.with_terminal(80, lines)).await
     }
 }
 
@@ -71,6 +81,29 @@ async fn node_that_is_still_offline_is_named_in_a_later_run() {
         let is_named =
             |row: &String| row.starts_with("missed (offline) 1") && row.ends_with(" off");
         assert!(rows(&ended.out).iter().any(is_named), "{ended:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn screen_names_an_offline_node_once() {
+    let (site, _us) = Site::listed(&["a"]).await;
+    site.set_power("sleeper", false);
+    for options in ["", "--job p", "--job p", "--job q -I /e/"] {
+        let ended = site.run_on_screen(&format!("req puppet enable --group {options}"), 24).await;
+        assert!(ended.out.contains("\nmissed ("), "{ended:?}");
+        assert_eq!(format!("{ended:?}").matches("sleeper").count(), 1, "{ended:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn commonest_failure_is_repeated_if_the_closing_lines_push_it_off_the_screen() {
+    let (site, _us) = Site::listed(&["a"]).await;
+    site.start(&[("b", failing), ("c", failing)]).await;
+    for (lines, is_repeated) in [(12, true), (50, false)] {
+        let line = format!("req puppet enable --group --job j{lines}");
+        let ended = site.run_on_screen(&line, lines).await;
+        let has_reminder = ended.err.ends_with("\nMost common failure (2 nodes): no luck\n");
+        assert!(ended.out.contains("no luck") && has_reminder == is_repeated, "{ended:?}");
     }
 }
 

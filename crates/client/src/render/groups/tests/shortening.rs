@@ -7,19 +7,19 @@ use super::*;
 /// Returns the label and the number of nodes of each row.
 fn counts(text: &str) -> Vec<(String, usize)> {
     let start = text.find("NODES").unwrap();
-    let rows = text.lines().skip(1).filter(|line| !line.starts_with([' ', 'A', 'N', 'S']));
+    let rows = text.lines().skip(1).filter(|line| !line.starts_with([' ', '<', 'A', 'N', 'S']));
     let split = |line: &str| {
         (line[..start].trim_end().to_owned(), line[start..start + 5].trim().parse().unwrap())
     };
     rows.map(split).collect()
 }
 
-fn nodes_in_rows(text: &str, label: &str) -> usize {
+pub(super) fn nodes_in_rows(text: &str, label: &str) -> usize {
     counts(text).iter().filter(|(it, _)| it.starts_with(label)).map(|(_, nodes)| nodes).sum()
 }
 
 /// Returns the table for a command whose output on a node is these lines.
-fn outputs(lines: impl Fn(&str, usize) -> Vec<String>) -> String {
+pub(super) fn outputs(lines: impl Fn(&str, usize) -> Vec<String>) -> String {
     let data =
         |region: &str, number| json!({"exitcode": 0, "stdout": lines(region, number).join("\n")});
     let text = table("shell run", &fleet(100, data), TERMINAL);
@@ -27,14 +27,20 @@ fn outputs(lines: impl Fn(&str, usize) -> Vec<String>) -> String {
     text
 }
 
-fn settings() -> Vec<String> {
+/// Returns a word without digits that stands for a number, so that no two rows have the same shape.
+pub(super) fn word(number: usize) -> String {
+    format!("{number:03}").bytes().map(|digit| char::from(digit - b'0' + b'k')).collect()
+}
+
+pub(super) fn settings() -> Vec<String> {
     (1..=28).map(|number| format!("Setting{number} default")).collect()
 }
 
 #[test]
 fn many_locks_do_not_hide_that_their_nodes_are_disabled() {
     let entries = fleet(100, |region, number| {
-        let message = format!("Disabled via MCollective by choria={region}{number}.mcollective");
+        let message =
+            format!("Disabled via MCollective by choria={region}{}.mcollective", word(number));
         if number <= 6 {
             json!({"status": "disabled", "disable_message": message})
         } else {
@@ -131,7 +137,7 @@ fn line_that_differs_on_every_node_does_not_hide_the_odd_ones() {
     for (odd_region, own_line) in [("us", 2), ("ap", 2), ("us", 22), ("eu", 24)] {
         let text = outputs(|region, number| {
             let mut lines = settings();
-            lines[own_line] = format!("ListenAddress {region}{number:03}");
+            lines[own_line] = format!("ListenAddress {region}{}", word(number));
             let is_odd = region == odd_region && number <= 5;
             lines[23] = format!("PermitRootLogin {}", if is_odd { "yes" } else { "no" });
             lines
@@ -148,7 +154,7 @@ fn line_that_differs_on_every_node_does_not_hide_the_odd_ones() {
 fn odd_line_comes_before_one_that_varies_by_role() {
     let text = outputs(|region, number| {
         let mut lines = settings();
-        lines[0] = format!("# role {}", number % 12);
+        lines[0] = format!("# role {}", word(number % 12));
         match (region, number) {
             ("us", ..=5) => lines[23] = "PermitRootLogin yes".to_owned(),
             ("eu", 50) => lines.push("Match User guest".to_owned()),
@@ -165,7 +171,7 @@ fn odd_line_comes_before_one_that_varies_by_role() {
 fn odd_line_is_found_if_the_long_value_is_the_only_column() {
     let entries = fleet(100, |region, number| {
         let mut lines = settings();
-        lines[0] = format!("ListenAddress {region}{number:03}");
+        lines[0] = format!("ListenAddress {region}{}", word(number));
         if (region, number) == ("eu", 50) {
             lines.remove(23);
         }
@@ -193,9 +199,9 @@ fn difference_in_line_endings_or_spaces_is_named() {
 #[test]
 fn header_of_a_command_gives_way_to_its_figures() {
     let text = outputs(|region, number| {
-        vec!["Filesystem Use% Mounted on".to_owned(), format!("/dev/{region} {number}% /")]
+        vec!["Filesystem Use% Mounted on".to_owned(), format!("/dev/{region}{} 1% /", word(number))]
     });
-    assert!(text.contains("\n   2| /dev/ap 1% /\n") && !text.contains("Filesystem"), "{text}");
+    assert!(text.contains("\n   2| /dev/apkkl 1% /\n") && !text.contains("Filesystem"), "{text}");
 }
 
 #[test]
