@@ -8,6 +8,10 @@ use serde_json::{Map, Value};
 
 pub(crate) use self::last_run::{DETAIL, LastRun, RESULT};
 use crate::ddl::Action;
+use crate::puppet_run::{RESOURCES, resources_text};
+
+/// The output with the resources of a followed Puppet run, if they are only pending.
+pub(crate) const WOULD_CHANGE: &str = "would_change";
 
 /// An output of an action, or a value that is nested in it, such as `summary.resources.failed`.
 #[derive(Clone, Debug, PartialEq)]
@@ -17,8 +21,19 @@ pub(crate) struct Output {
     path: String,
     /// The value if a reply lacks the output.
     default: Option<Value>,
-    /// True if the value is not in the reply, but is the [`RESULT`] or [`DETAIL`] of the Puppet run that it describes.
-    is_added: bool,
+    source: Source,
+}
+
+/// The way in which the value of an output is found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Source {
+    Reply,
+    /// The value is the [`RESULT`] or [`DETAIL`] of the Puppet run that the reply describes.
+    LastRun,
+    /// The reply has a list of resources, which is shown with one on each line.
+    Resources,
+    /// The same list, if the result is `pending`.
+    PendingResources,
 }
 
 /// A name that the DDL of an action does not declare.
@@ -33,7 +48,7 @@ pub(crate) struct UnknownOutput {
 impl Output {
     /// Returns the output at this path, whatever a DDL declares.
     pub(crate) fn at(path: &str) -> Self {
-        Self { name: path.to_owned(), path: path.to_owned(), default: None, is_added: false }
+        Self { name: path.to_owned(), path: path.to_owned(), default: None, source: Source::Reply }
     }
 
     /// Returns this output under another name.
@@ -47,7 +62,16 @@ impl Output {
         let added = LastRun::is_in_replies(agent, action).then_some([RESULT, DETAIL]);
         let added = added.into_iter().flatten();
         if let Some(name) = added.clone().find(|name| name.eq_ignore_ascii_case(typed)) {
-            return Ok(Self { is_added: true, ..Self::at(name) });
+            return Ok(Self { source: Source::LastRun, ..Self::at(name) });
+        }
+        if agent == "puppet" && action.name == "runonce" && action.output.contains_key(RESOURCES) {
+            for (name, source) in
+                [(RESOURCES, Source::Resources), (WOULD_CHANGE, Source::PendingResources)]
+            {
+                if name.eq_ignore_ascii_case(typed) {
+                    return Ok(Self { source, ..Self::at(RESOURCES).named(name) });
+                }
+            }
         }
         if action.output.is_empty() {
             return Ok(Self::at(typed));
@@ -75,13 +99,16 @@ impl Output {
 
     /// Returns true if the values are those of [`LastRun::RESULTS`].
     pub(crate) fn is_run_result(&self) -> bool {
-        self.is_added && self.path == RESULT
+        self.source == Source::LastRun && self.path == RESULT
     }
 
     /// Returns the value in the data of a reply. An absent value is null.
     pub(crate) fn value<'a>(&'a self, data: &'a Map<String, Value>) -> Cow<'a, Value> {
-        if self.is_added {
+        if self.source == Source::LastRun {
             return Cow::Owned(self.added_text("", data).into());
+        }
+        if self.source == Source::PendingResources && !is_pending(data) {
+            return Cow::Owned(Value::Null);
         }
         let in_other_case = || data.iter().find(|(key, _)| key.eq_ignore_ascii_case(&self.path));
         let value = in_object(data, &self.path).or_else(|| Some(in_other_case()?.1));
@@ -90,12 +117,14 @@ impl Output {
 
     /// Returns the value in the reply of a node as [`text`].
     pub(crate) fn text<'a>(&'a self, node: &str, data: &'a Map<String, Value>) -> Cow<'a, str> {
-        if self.is_added {
-            return self.added_text(node, data);
-        }
-        match self.value(data) {
-            Cow::Borrowed(value) => text(value),
-            Cow::Owned(value) => text(&value).into_owned().into(),
+        match self.source {
+            Source::LastRun => self.added_text(node, data),
+            Source::PendingResources if !is_pending(data) => "".into(),
+            Source::Resources | Source::PendingResources => resources_text(data).into(),
+            Source::Reply => match self.value(data) {
+                Cow::Borrowed(value) => text(value),
+                Cow::Owned(value) => text(&value).into_owned().into(),
+            },
         }
     }
 
@@ -103,6 +132,10 @@ impl Output {
         let run = LastRun::of(node, data);
         if self.is_run_result() { run.result().into() } else { run.detail().into() }
     }
+}
+
+fn is_pending(data: &Map<String, Value>) -> bool {
+    data.get(RESULT).is_some_and(|result| result == "pending")
 }
 
 /// Follows a path through an object. Keys may contain dots themselves, as in the replies of `get_facts`.

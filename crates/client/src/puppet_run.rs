@@ -12,14 +12,23 @@
 //! - **A new `lastrun` does not show that the run has ended.** It changes while Puppet still uploads its
 //!   report, and the log is then the previous run's. It also changes after a `puppet apply`.
 //! - **The log may belong to an earlier run,** because Puppet does not replace it with `report = false`.
+//! - **A `lastrun` after the request may be the previous run's,** if the node's clock was set back since.
+//! - **A run without any error may not have asked for new code,** if `puppet.conf` has `use_cached_catalog`.
 //!
 //! All times here are whole seconds on the node's clock, and are compared only with each other.
 
+mod changes;
 mod error_text;
+mod failures;
 
+use std::time::UNIX_EPOCH;
+
+use antiphon_puppet::LogLine;
 use serde_json::{Map, Value};
 
+pub(crate) use self::changes::{RESOURCES, RESOURCES_INCOMPLETE, resources_text};
 pub(crate) use self::error_text::without_node;
+pub(crate) use self::failures::{EXEC_OUTPUT, FAILURES, RunFailure, RunFailures};
 use crate::results::RpcReply;
 
 /// The data of a reply.
@@ -35,11 +44,10 @@ const FATAL_BEGINNINGS: [&str; 4] = [
 /// The beginning of the source of an error in the download of plugins or facts, after which Puppet applies
 /// its cached catalog. The resources of a catalog begin with `/Stage[` instead.
 const PLUGIN_SOURCE: &str = "/File[";
-/// Puppet's log levels from `err` upwards. Lower levels are never read, because their diffs contain the
-/// content of files, which may be secret.
-const ERROR_LEVELS: [&str; 4] = ["err", "alert", "emerg", "crit"];
 /// The number of errors that are kept of one run. Further ones still decide its result.
 const ERRORS_MAX: usize = 10;
+/// The time that may pass on a node between reading its clock and reading Puppet's files.
+const CLOCK_SLACK_SECONDS: u64 = 2;
 
 /// The reason why a node has refused `runonce`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,6 +80,8 @@ pub(crate) struct ExpectedRun<'a> {
     pub(crate) node: &'a str,
     /// A time before the run began. A log without any later line belongs to an earlier run.
     pub(crate) after: u64,
+    /// The time on the node's clock, if it is known. A log from after it belongs to an earlier run too.
+    pub(crate) node_clock: Option<u64>,
     /// The environment that was requested, if any.
     pub(crate) environment: Option<&'a str>,
 }
@@ -95,13 +105,6 @@ pub(crate) struct RunVerdict {
     pub(crate) is_unconfirmed: bool,
     /// The first errors in the log. A successful run may have some too.
     pub(crate) errors: Vec<String>,
-}
-
-/// An error in the log.
-#[derive(Clone, Copy)]
-struct LoggedError<'a> {
-    source: &'a str,
-    message: &'a str,
 }
 
 impl Refusal {
@@ -136,6 +139,25 @@ pub(crate) fn splay_seconds(runonce: &Data) -> Option<u64> {
     }
     let (_, limit) = summary.split_once("--splaylimit")?;
     limit.trim_start_matches([' ', '=']).split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+}
+
+/// Returns the time on a node's clock, from its reply to `status` or `last_run_summary`.
+pub(crate) fn node_clock(reply: &RpcReply) -> Option<u64> {
+    let last_run = reply.data.get("lastrun")?.as_u64().filter(|at| *at > 0)?;
+    match reply.data.get("since_lastrun")?.as_i64()? {
+        // Nodes of 0.9.0 report 0 instead of a negative number. The reply's own time may be a little
+        // earlier than the action's, so it only counts if it shows a clear difference.
+        0 => {
+            let sent_at = reply.time.duration_since(UNIX_EPOCH).ok()?.as_secs();
+            Some(if is_in_future(last_run, Some(sent_at)) { sent_at } else { last_run })
+        }
+        since => last_run.checked_add_signed(since),
+    }
+}
+
+/// Returns true if a time is clearly later than a node's clock, which was then set back in between.
+fn is_in_future(time: u64, node_clock: Option<u64>) -> bool {
+    node_clock.is_some_and(|now| time > now.saturating_add(CLOCK_SLACK_SECONDS))
 }
 
 impl AgentStatus {
@@ -182,21 +204,19 @@ impl<'a> RunSummary<'a> {
 
     /// Returns the result of the run. Without a log in the reply, only the counters decide.
     pub(crate) fn judge(self, expected: ExpectedRun<'_>) -> RunVerdict {
-        let log = self.log_after(expected.after);
-        let resources = self.section("resources");
-        let errors: Vec<_> = log.into_iter().flatten().filter_map(LoggedError::read).collect();
-        let text = |error: &LoggedError<'_>| error.text(expected.node);
-        // Harmless errors, such as those of a custom fact, come before the one that has failed the run.
-        let cause = errors.iter().find(|error| error.is_fatal() || error.is_from_failed_resource());
+        let log = self.log(expected);
+        let lines = log.as_deref().unwrap_or_default();
+        let errors: Vec<_> = lines.iter().filter(|line| line.is_error()).collect();
+        let text = |error: &LogLine<'_>| error_text::describe(error, expected.node);
         let result = if let Some(applied) = self.other_environment(expected.environment) {
             RunResult::Failed(format!(
                 "environment {applied} was applied instead of the requested one"
             ))
-        } else if let Some(reason) = self.failure_in_counters(resources) {
-            RunResult::Failed(cause.or(errors.first()).map_or(reason, text))
-        } else if let Some(error) = errors.iter().find(|error| error.is_fatal()) {
+        } else if let Some(reason) = self.failure_in_counters() {
+            RunResult::Failed(cause(lines).or(errors.first().copied()).map_or(reason, text))
+        } else if let Some(error) = errors.iter().find(|error| is_fatal(error)) {
             RunResult::Failed(text(error))
-        } else if counter(resources, "changed") > 0 {
+        } else if self.resources("changed") > 0 {
             RunResult::Changed
         } else if counter(self.section("events"), "noop") > 0 {
             RunResult::Pending
@@ -206,19 +226,42 @@ impl<'a> RunSummary<'a> {
         RunVerdict {
             is_unconfirmed: log.is_none() && !matches!(result, RunResult::Failed(_)),
             result,
-            errors: errors.iter().take(ERRORS_MAX).map(text).collect(),
+            errors: errors.into_iter().take(ERRORS_MAX).map(text).collect(),
         }
     }
 
+    /// Returns true if a run that has not failed has applied its cached catalog, without asking for a new one.
+    pub(crate) fn has_used_cached_catalog(self, expected: ExpectedRun<'_>) -> bool {
+        let log = self.log(expected).unwrap_or_default();
+        if log.iter().any(|line| line.level == "info") {
+            return log.iter().any(LogLine::is_cached_catalog);
+        }
+        // A daemon does not log at that level. But such a run also skips the download of plugins, which
+        // otherwise happens only after an error or for an unknown environment, and is then logged.
+        let has_other_reason = log.iter().any(|line| {
+            line.source == "Puppet"
+                && (line.is_error() || line.message.contains("skipping initial pluginsync"))
+        });
+        // Versions of Puppet that report no `run_mode` may have the setting `pluginsync = false`.
+        self.field("application", "run_mode").is_some_and(Value::is_string)
+            && self.field("time", "fact_generation").is_some()
+            && self.field("time", "plugin_sync").is_none()
+            && !has_other_reason
+    }
+
+    fn failed_resources(self) -> u64 {
+        self.resources("failed").max(self.resources("failed_to_restart"))
+    }
+
     /// Describes the failure that the counters show, for a run without an error to quote.
-    fn failure_in_counters(self, resources: Option<&Value>) -> Option<String> {
-        let failed = counter(resources, "failed").max(counter(resources, "failed_to_restart"));
+    fn failure_in_counters(self) -> Option<String> {
+        let failed = self.failed_resources();
         // Simulated nodes of 0.8.0 report no such time, and their runs are never interrupted.
         let is_complete = self.field("time", "catalog_application").is_some_and(Value::is_number)
             || self.0.get("simulated").is_some_and(|is_simulated| *is_simulated == true);
         match failed {
             0 if is_complete => None,
-            0 if counter(resources, "total") == 0 => Some("no catalog was applied".to_owned()),
+            0 if self.resources("total") == 0 => Some("no catalog was applied".to_owned()),
             0 => Some("the run was interrupted".to_owned()),
             1 => Some("1 resource failed".to_owned()),
             _ => Some(format!("{failed} resources failed")),
@@ -233,10 +276,16 @@ impl<'a> RunSummary<'a> {
         (applied != requested).then(|| error_text::one_line(applied))
     }
 
-    /// Returns the lines of the log, unless there are none from after this time.
-    fn log_after(self, time: u64) -> Option<&'a Vec<Value>> {
-        let is_later = |line: &Value| line.get("time").and_then(Value::as_u64) > Some(time);
-        self.0.get("logs")?.as_array().filter(|lines| lines.iter().any(is_later))
+    /// Returns the lines of the log, unless it belongs to another run.
+    fn log(self, expected: ExpectedRun<'_>) -> Option<Vec<LogLine<'a>>> {
+        let lines = self.0.get("logs")?.as_array()?;
+        let ended_at = lines.iter().filter_map(|line| line.get("time")?.as_u64()).max()?;
+        let is_own = ended_at > expected.after && !is_in_future(ended_at, expected.node_clock);
+        let read = |line: &'a Value| {
+            let text = |key: &str| line.get(key).and_then(Value::as_str).unwrap_or_default();
+            LogLine { level: text("level"), source: text("source"), message: text("msg") }
+        };
+        is_own.then(|| lines.iter().map(read).collect())
     }
 
     fn field(self, section: &str, name: &str) -> Option<&'a Value> {
@@ -253,29 +302,20 @@ fn counter(section: Option<&Value>, name: &str) -> u64 {
     section.and_then(|section| section.get(name)?.as_u64()).unwrap_or(0)
 }
 
-impl<'a> LoggedError<'a> {
-    /// Reads a line of the log. Returns `None` if it is not an error.
-    fn read(line: &'a Value) -> Option<Self> {
-        let text = |key: &str| line.get(key).and_then(Value::as_str).unwrap_or_default();
-        ERROR_LEVELS
-            .contains(&text("level"))
-            .then(|| Self { source: text("source"), message: text("msg") })
-    }
-
-    /// Returns true if the error fails a run whose counters are clean.
-    fn is_fatal(&self) -> bool {
-        self.source.starts_with(PLUGIN_SOURCE)
-            || FATAL_BEGINNINGS.iter().any(|beginning| self.message.starts_with(beginning))
-    }
-
-    fn is_from_failed_resource(&self) -> bool {
-        self.source.starts_with('/') && !self.source.contains("/Notify[")
-    }
-
-    fn text(&self, node: &str) -> String {
-        error_text::describe(self.source, self.message, node)
-    }
+/// Returns the error that has failed a run. Harmless errors, such as those of a custom fact, come before it.
+fn cause<'l, 'a>(log: &'l [LogLine<'a>]) -> Option<&'l LogLine<'a>> {
+    let is_from_resource =
+        |error: &LogLine<'_>| error.source.starts_with('/') && !error.source.contains("/Notify[");
+    log.iter().find(|line| line.is_error() && (is_fatal(line) || is_from_resource(line)))
 }
 
+/// Returns true if an error fails a run whose counters are clean.
+fn is_fatal(error: &LogLine<'_>) -> bool {
+    error.source.starts_with(PLUGIN_SOURCE)
+        || FATAL_BEGINNINGS.iter().any(|beginning| error.message.starts_with(beginning))
+}
+
+#[cfg(test)]
+mod recorded_logs;
 #[cfg(test)]
 mod tests;

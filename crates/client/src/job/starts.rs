@@ -55,6 +55,9 @@ pub(crate) struct AcceptedRun {
     /// True once a poll has shown Puppet applying a catalog. A run that then leaves no summary has failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_appeared: bool,
+    /// The end of an earlier run that was later than the node's clock, because that clock was set back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) future_lastrun: Option<u64>,
 }
 
 impl Start {

@@ -39,7 +39,7 @@ impl LastRun {
             let has_log = data.get("logs").is_some_and(Value::is_array);
             let began = if has_log { summary.began_at() } else { None };
             let after = began.unwrap_or(0).saturating_sub(1);
-            summary.judge(ExpectedRun { node, after, environment: None }).result
+            summary.judge(ExpectedRun { node, after, node_clock: None, environment: None }).result
         } else if let Some(failed @ 1..) = counter("failed_resources") {
             // Without Puppet's own summary, the rule would take every run for one without a catalog.
             RunResult::Failed(format!("{} failed", human::count(failed, "resource")))

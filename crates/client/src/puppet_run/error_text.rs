@@ -1,5 +1,10 @@
 //! Shortens an error in Puppet's log, so that it fits a row and is the same on all nodes that have it.
 
+use std::sync::LazyLock;
+
+use antiphon_puppet::LogLine;
+use regex::Regex;
+
 use crate::text::{cut, message_line};
 
 /// The text that replaces the name of the node itself.
@@ -13,7 +18,8 @@ const COMPILE_ERROR: [&str; 2] = [
 ];
 
 /// Returns an error with the resource that it concerns, such as `Exec[migrate]: …`.
-pub(super) fn describe(source: &str, message: &str, node: &str) -> String {
+pub(super) fn describe(error: &LogLine<'_>, node: &str) -> String {
+    let message = error.message;
     let unwrapped = COMPILE_ERROR
         .iter()
         .fold(message, |message, wrapper| message.strip_prefix(wrapper).unwrap_or(message));
@@ -23,26 +29,19 @@ pub(super) fn describe(source: &str, message: &str, node: &str) -> String {
         Some((error, name)) if unwrapped != message && is_name(name) => error,
         Some(_) | None => unwrapped,
     };
-    match resource(source).filter(|resource| !message.contains(resource)) {
+    match error.resource().filter(|resource| !message.contains(resource)) {
         Some(resource) => without_node(&format!("{resource}: {message}"), node),
         None => without_node(message, node),
     }
 }
 
-/// Returns the resource in the source of a line, such as `Exec[a]` for `/Stage[main]/Web/Exec[a]/returns`.
-fn resource(source: &str) -> Option<&str> {
-    let path = source.get(..=source.rfind(']')?)?;
-    // The title of a resource may contain slashes and brackets itself.
-    let mut depth = 0_usize;
-    let start = path.rfind(|character| {
-        match character {
-            ']' => depth += 1,
-            '[' => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        character == '/' && depth == 0
-    })?;
-    path.get(start + 1..)
+/// Replaces the date, process id and random part that Ruby adds to the name of a temporary file. Puppet
+/// quotes such a name whenever it fails to write or to validate a file.
+pub(super) fn without_temporary_names(error: &str) -> String {
+    static SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new("20[0-9]{6}-[0-9]+-[0-9a-z]+").expect("the expression is valid")
+    });
+    SUFFIX.replace_all(error, "*").into_owned()
 }
 
 /// Returns a message on one line, with a placeholder for the name of the node that it comes from.
@@ -77,6 +76,10 @@ fn replace_word(text: &str, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn describe(source: &str, message: &str, node: &str) -> String {
+        super::describe(&LogLine { level: "err", source, message }, node)
+    }
 
     #[test]
     fn compile_error_loses_its_wrappers_and_the_name_of_the_certificate() {

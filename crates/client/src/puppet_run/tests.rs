@@ -2,7 +2,8 @@ use serde_json::json;
 
 use super::*;
 
-const EXPECTED: ExpectedRun<'_> = ExpectedRun { node: "web1", after: 100, environment: None };
+const EXPECTED: ExpectedRun<'_> =
+    ExpectedRun { node: "web1", after: 100, node_clock: None, environment: None };
 
 fn judge(failed: u64, logs: Value) -> RunVerdict {
     let summary = json!({"resources": {"failed": failed}, "time": {"catalog_application": 0.1}});
@@ -61,4 +62,27 @@ fn simulated_run_needs_no_time_for_its_catalog() {
         let data = json!({"simulated": simulated, "summary": {"resources": {"total": 42}}});
         assert_eq!(RunSummary(data.as_object().unwrap()).judge(EXPECTED).result, expected);
     }
+}
+
+#[test]
+fn log_from_after_the_clock_of_the_node_belongs_to_an_earlier_run() {
+    let data = json!({"summary": {"time": {"catalog_application": 1}}, "logs": [{"time": 500}]});
+    let expected = ExpectedRun { node_clock: Some(110), ..EXPECTED };
+    assert!(RunSummary(data.as_object().unwrap()).judge(expected).is_unconfirmed);
+}
+
+#[test]
+fn changes_beyond_the_limit_make_the_list_incomplete() {
+    let change = |number| {
+        let source = format!("/Stage[main]/A/File[/ssl/web1/{number:03}]/ensure");
+        json!({"time": 101, "level": "notice", "source": source, "msg": "created"})
+    };
+    let resources = json!({"changed": 101, "out_of_sync": 101});
+    let data =
+        json!({"summary": {"resources": resources}, "logs": Vec::from_iter((0..101).map(change))});
+
+    let changes = RunSummary(data.as_object().unwrap()).changes(EXPECTED);
+
+    assert_eq!((changes.names.len(), changes.is_incomplete), (100, true));
+    assert_eq!(changes.names[0], "File[/ssl/NODE/000]");
 }

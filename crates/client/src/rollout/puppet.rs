@@ -73,7 +73,8 @@ impl FollowedWork for PuppetRun {
         let requested = requested_splay_seconds(&settings.inputs);
         let reported = puppet_run::splay_seconds(&reply.data);
         let splay_seconds = reported.unwrap_or(requested).min(requested.max(SPLAY_SECONDS_MAX));
-        let run = AcceptedRun { initiated_at, splay_seconds, has_appeared: false };
+        let run =
+            AcceptedRun { initiated_at, splay_seconds, has_appeared: false, future_lastrun: None };
         StartOutcome::Accepted(Acceptance::PuppetRun(run))
     }
 
@@ -99,6 +100,10 @@ impl FollowedWork for PuppetRun {
 
     fn warnings(&self, results: &NodeResults<'_>, settings: &Settings) -> Vec<String> {
         table::warnings(results, settings)
+    }
+
+    fn table_notes(&self, results: &NodeResults<'_>, settings: &Settings) -> Vec<String> {
+        table::notes(results, settings)
     }
 
     fn notes_without_wait(&self) -> NotesWithoutWait {

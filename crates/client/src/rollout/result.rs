@@ -43,6 +43,8 @@ pub(crate) enum ResultKind {
     /// A shell command has exited with 0.
     Succeeded,
     Failed,
+    /// Puppet has applied its cached catalog without asking for a new one, and the user has not requested that.
+    CachedCatalog,
     /// Puppet has not run, because it is disabled.
     Disabled,
     /// The work has not begun, for any other reason.
@@ -61,7 +63,7 @@ impl ResultKind {
             Self::Unchanged => "unchanged",
             Self::Pending => "pending",
             Self::Succeeded => "succeeded",
-            Self::Failed => "failed",
+            Self::Failed | Self::CachedCatalog => "failed",
             Self::Disabled | Self::NotRun => "not run",
             Self::Unknown => "unknown",
             Self::Running => "running",
@@ -82,8 +84,8 @@ impl ResultKind {
         matches!(self, Self::Unknown | Self::Running)
     }
 
-    /// Returns true if the result counts towards `--stop-at`. A disabled node does not, because most
-    /// fleets have a few, and they show nothing about the change that is rolled out.
+    /// Returns true if the result counts towards `--stop-at`. A node that is disabled or keeps its cached
+    /// catalog does not, because many fleets have a few, and they show nothing about the change that is rolled out.
     pub(crate) fn counts_towards_stop(self) -> bool {
         matches!(self, Self::Failed | Self::NotRun | Self::Unknown)
     }

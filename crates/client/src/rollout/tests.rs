@@ -5,6 +5,7 @@ mod commands;
 mod fleet;
 mod machine;
 mod properties;
+mod puppet_results;
 mod recordings;
 
 use std::time::{Duration, SystemTime};
@@ -238,6 +239,7 @@ fn result_that_is_fetched_long_after_the_limit_counts_and_names_a_later_run() {
             initiated_at,
             splay_seconds: 0,
             has_appeared: false,
+            future_lastrun: None,
         }));
         let start = Start { acceptance, ..Start::at(0) };
         window.resume(EarlierStart { node: name("a"), start, is_silent: true }, 9000 * SECOND);
@@ -259,6 +261,7 @@ fn fetch(has_appeared: bool, data: &Value) -> WorkResult {
         initiated_at: 500,
         splay_seconds: 0,
         has_appeared,
+        future_lastrun: None,
     }));
     let start = Start { acceptance, ..Start::at(0) };
     window.resume(EarlierStart { node: name("a"), start, is_silent: false }, 9000 * SECOND);

@@ -79,6 +79,12 @@ pub(crate) trait FollowedWork: Debug + Sync {
         None
     }
 
+    /// Returns the notes that belong below the table. Unlike warnings, they go to standard output. A note may
+    /// have several lines.
+    fn table_notes(&self, _results: &NodeResults<'_>, _settings: &Settings) -> Vec<String> {
+        Vec::new()
+    }
+
     fn notes_without_wait(&self) -> NotesWithoutWait;
 }
 

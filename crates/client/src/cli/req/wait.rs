@@ -163,7 +163,9 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobErro
                 | ResultKind::Unchanged
                 | ResultKind::Pending
                 | ResultKind::Succeeded => (State::Done, result.note().to_owned()),
-                ResultKind::Failed => (State::Failed, result.message.clone()),
+                ResultKind::Failed | ResultKind::CachedCatalog => {
+                    (State::Failed, result.message.clone())
+                }
                 ResultKind::NotRun => (State::Failed, format!("not run: {}", result.message)),
                 ResultKind::Unknown | ResultKind::Running => {
                     (State::Silent, result.message.clone())

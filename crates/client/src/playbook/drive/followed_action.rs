@@ -128,7 +128,10 @@ impl Driver {
         }
         let end = rollout.close(client).await;
         let results: Vec<_> = end.window.results().collect();
-        for warning in followed.work.warnings(&results, end.window.settings()) {
+        let notes = followed.work.table_notes(&results, end.window.settings());
+        for warning in
+            notes.into_iter().chain(followed.work.warnings(&results, end.window.settings()))
+        {
             self.warn(&format!("{}: {warning}", asked.step), watcher);
         }
         // The run is interrupted, so that `resume` can still fetch the missing results.
@@ -246,6 +249,7 @@ fn answer(result: &WorkResult) -> Answer {
         | ResultKind::Pending
         | ResultKind::Succeeded
         | ResultKind::Failed
+        | ResultKind::CachedCatalog
         | ResultKind::Unknown => result.message.clone(),
         ResultKind::Running => "still running at the step's timeout".to_owned(),
     };
@@ -254,7 +258,7 @@ fn answer(result: &WorkResult) -> Answer {
         message,
         data: Value::Object(result.data()),
         lacks_result: result.kind.is_open(),
-        is_disabled: result.kind == ResultKind::Disabled,
+        is_disabled: matches!(result.kind, ResultKind::Disabled | ResultKind::CachedCatalog),
         ..Answer::default()
     }
 }

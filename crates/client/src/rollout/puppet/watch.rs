@@ -10,6 +10,9 @@
 //! | applying, `lastrun` 140 | it uploads its report, and the log is still the old one |
 //! | not applying, `lastrun` 140 | it has ended, so the summary and the log are fetched |
 //!
+//! If the node's clock was set back, the previous run's `lastrun` is later than `initiated_at` too. It is
+//! recognised by being later than the clock, and is remembered, because the clock may soon pass it.
+//!
 //! **A time limit decides nothing by itself.** Only the reply to a poll that was sent after the limit shows
 //! that no run has appeared, or that it is still in progress. Otherwise a node that had to wait for its turn
 //! in a large fleet, or whose client was not running, would lose a result that it has.
@@ -20,11 +23,13 @@ use serde_json::json;
 
 use super::verdict;
 use crate::job::{Acceptance, AcceptedRun};
-use crate::puppet_run::{AgentStatus, RunSummary, without_node};
+use crate::puppet_run::{AgentStatus, RunSummary, node_clock, without_node};
 use crate::results::RpcReply;
 use crate::rollout::result::{ResultKind, WorkResult};
 use crate::rollout::settings::Settings;
 use crate::rollout::watch::{ATTEMPTS, PAUSE_MIN, Poll, PollOutcome, Watch, pause_after};
+
+const CLOCK_SET_BACK: &str = "the node's clock was set back, so its last run may be an earlier one";
 
 /// A request that follows a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,7 +93,8 @@ impl RunWatch {
     ) -> PollOutcome {
         self.failed_polls = 0;
         self.acceptance.has_appeared |= status.is_applying;
-        if status.has_run_after(self.ignored_lastrun) {
+        let is_earlier_run = self.acceptance.future_lastrun == Some(status.last_run);
+        if status.has_run_after(self.ignored_lastrun) && !is_earlier_run {
             let may_get_log = self.failed_summaries < ATTEMPTS;
             self.next = if may_get_log { PuppetPoll::SummaryWithLog } else { PuppetPoll::Summary };
             return PollOutcome::PollAgain;
@@ -97,6 +103,10 @@ impl RunWatch {
         // Only a second poll shows that there really is no new summary.
         let has_stopped_early = self.acceptance.has_appeared && !status.is_applying;
         if std::mem::replace(&mut self.has_stopped_early, has_stopped_early) && has_stopped_early {
+            if is_earlier_run {
+                // Either the run was killed, or the clock was set back after its end.
+                return PollOutcome::Ended(self.unknown(CLOCK_SET_BACK));
+            }
             let message = "Puppet ended without a summary, so it was probably killed";
             return PollOutcome::Ended(self.result(ResultKind::Failed, message));
         }
@@ -122,6 +132,9 @@ impl RunWatch {
         settings: &Settings,
     ) -> PollOutcome {
         let summary = RunSummary(&reply.data);
+        if self.acceptance.future_lastrun == Some(summary.ended_at()) {
+            return PollOutcome::Ended(self.unknown(CLOCK_SET_BACK));
+        }
         if summary.ended_at() <= self.ignored_lastrun {
             return PollOutcome::Ended(self.unknown("the summary of the run is missing"));
         }
@@ -136,7 +149,7 @@ impl RunWatch {
                 PollOutcome::Running
             };
         }
-        PollOutcome::Ended(verdict::judge(summary, &reply.sender, self.acceptance, settings))
+        PollOutcome::Ended(verdict::judge(reply, self.acceptance, settings))
     }
 
     /// Returns the limit that passes next: that for the start, until the run has appeared.
@@ -186,6 +199,10 @@ impl Watch for RunWatch {
             }
             let reason = without_node(reply.reason(), &reply.sender);
             return self.on_failure(&format!("was refused: {reason}"), polled_at, settings);
+        }
+        let last_run = RunSummary(&reply.data).ended_at();
+        if node_clock(reply).is_some_and(|now| last_run > now) {
+            self.acceptance.future_lastrun = Some(last_run);
         }
         if self.next != PuppetPoll::Status {
             return self.on_summary(reply, polled_at, settings);

@@ -53,6 +53,11 @@ impl ReqArgs {
             let report = Report { action: &plan.action, view, gathered: &gathered, found, absent };
             verdict = self.print(report, session).await?;
         }
+        if view.is_grouped {
+            for note in settings.work.table_notes(&results, settings) {
+                session.console.print(&format!("{note}\n"))?;
+            }
+        }
         for warning in settings.work.warnings(&results, settings) {
             session.console.warn(&warning);
         }
