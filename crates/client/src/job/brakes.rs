@@ -5,7 +5,7 @@
 use antiphon_playbook::Count;
 use antiphon_wire::Identity;
 
-use super::{Job, State};
+use super::{Job, Progress, State};
 use crate::limit::{Limit, Pick};
 
 /// The values of these options.
@@ -19,6 +19,17 @@ pub(super) struct Brakes {
     /// The number of nodes in trouble that do not count, because an earlier command has asked them, and
     /// the job has no name.
     ignored_failures: usize,
+}
+
+impl Progress {
+    /// The message of a node whose Puppet run has not asked for a catalog. Stored jobs are recognised by it.
+    pub(crate) const CACHED_CATALOG: &str = "Puppet applied its cached catalog, because of the node's puppet.conf. The input use_cached_catalog=false fetches a new one, and use_cached_catalog=true accepts the cached one";
+
+    /// Returns the number of nodes that have failed only for that reason.
+    pub(crate) fn cached(&self) -> usize {
+        let nodes = self.messages.nodes_with(Self::CACHED_CATALOG);
+        nodes.filter(|node| self.state(node) == Some(State::Failed)).count()
+    }
 }
 
 impl Job {
@@ -102,12 +113,12 @@ impl Job {
 
     /// Returns the number of nodes in trouble. A task that has outlasted `--timeout` counts like a silent
     /// node, because it may still fail. A Puppet run that is within its time limit does not count, and
-    /// neither does a node on which Puppet is disabled.
+    /// neither does a node on which Puppet is disabled, or keeps its cached catalog.
     pub(crate) fn failures(&self) -> usize {
         let progress = &self.progress;
         let troubled = progress.count(|state| {
             matches!(state, State::Failed | State::Undone | State::Silent | State::Running)
         });
-        troubled - progress.followable(State::Running) - progress.disabled()
+        troubled - progress.followable(State::Running) - progress.disabled() - progress.cached()
     }
 }

@@ -16,6 +16,10 @@ impl Labels {
         self.0.get(node).map(|text| &**text)
     }
 
+    pub(super) fn nodes_with(&self, wanted: &str) -> impl Iterator<Item = &Identity> {
+        self.0.iter().filter(move |(_, text)| ***text == *wanted).map(|(node, _)| node)
+    }
+
     /// Groups nodes by their text. Nodes without one are under `None`.
     pub(crate) fn group<'a>(
         &'a self,

@@ -38,6 +38,8 @@ pub(crate) struct PuppetNode {
     pub(crate) offline: Range<Duration>,
     /// True if its first run or command takes it offline for good.
     pub(crate) dies: bool,
+    /// Changes its reply to `last_run_summary`.
+    pub(crate) edit_summary: fn(&mut Value),
     /// The time and the inputs of each run.
     pub(crate) runs: Vec<(Instant, Value)>,
     pub(crate) logs_fetched: usize,
@@ -58,6 +60,7 @@ pub(crate) fn with<T>(name: &str, access: impl FnOnce(&mut PuppetNode) -> T) -> 
         silent_for: &[],
         offline: Duration::ZERO..Duration::ZERO,
         dies: false,
+        edit_summary: |_| {},
         runs: Vec::new(),
         logs_fetched: 0,
         booted: Instant::now(),
@@ -151,7 +154,9 @@ impl PuppetNode {
             "time": {"total": self.run_time.as_secs(), "catalog_application": 1},
         });
         let logs = if with_log { json!(logs) } else { json!({}) };
-        json!({"lastrun": last_run, "summary": summary, "logs": logs})
+        let mut reply = json!({"lastrun": last_run, "summary": summary, "logs": logs});
+        (self.edit_summary)(&mut reply);
+        reply
     }
 
     fn clock(&self, time: Instant) -> u64 {

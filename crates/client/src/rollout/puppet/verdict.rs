@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use crate::job::AcceptedRun;
+use crate::job::{AcceptedRun, Progress};
 use crate::puppet_run::{
     EXEC_OUTPUT, ExpectedRun, FAILURES, RESOURCES, RESOURCES_INCOMPLETE, RunFailures, RunResult,
     RunSummary, node_clock,
@@ -12,9 +12,6 @@ use crate::puppet_run::{
 use crate::results::RpcReply;
 use crate::rollout::result::{NOTE, ResultKind, WorkResult};
 use crate::rollout::settings::Settings;
-
-/// The message for a run that has not asked for a catalog.
-const CACHED_CATALOG: &str = "Puppet applied its cached catalog, as the node's puppet.conf demands. The input use_cached_catalog=false fetches a new one, and use_cached_catalog=true accepts the cached one";
 
 /// Returns the result of the run that a node has accepted, from its reply to `last_run_summary`.
 pub(super) fn judge(reply: &RpcReply, acceptance: AcceptedRun, settings: &Settings) -> WorkResult {
@@ -38,7 +35,7 @@ pub(super) fn judge(reply: &RpcReply, acceptance: AcceptedRun, settings: &Settin
         _ if !is_requested("use_cached_catalog", settings)
             && summary.has_used_cached_catalog(expected) =>
         {
-            (ResultKind::CachedCatalog, CACHED_CATALOG.to_owned())
+            (ResultKind::CachedCatalog, Progress::CACHED_CATALOG.to_owned())
         }
         _ if verdict.is_unconfirmed && settings.is_strict => {
             (ResultKind::Unknown, "no log, so a cached catalog may have been applied".to_owned())

@@ -114,7 +114,12 @@ fn wait_ends_ten_minutes_after_the_last_reply_or_at_the_time_limit() {
 fn later_command_waits_only_for_the_rest_of_the_ten_minutes() {
     for (begin, expected) in [(300, 700..702), (900, 960..980)] {
         let mut window = Window::new(settings(None), Vec::new());
-        let run = AcceptedRun { initiated_at: 1000, splay_seconds: 0, has_appeared: true, future_lastrun: None };
+        let run = AcceptedRun {
+            initiated_at: 1000,
+            splay_seconds: 0,
+            has_appeared: true,
+            future_lastrun: None,
+        };
         let acceptance = Some(Acceptance::PuppetRun(run));
         let start = Start { sent_ms: 0, acceptance, last_reply_ms: Some(100_000) };
         window.resume(

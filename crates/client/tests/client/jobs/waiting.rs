@@ -1,5 +1,7 @@
 //! With `--wait`, a node is done only when its Puppet run or its command has succeeded.
 
+mod puppet_logs;
+
 use std::fs;
 use std::time::Duration;
 
