@@ -19,6 +19,7 @@ mod page;
 mod report;
 mod store;
 mod task;
+mod warnings;
 mod webhook;
 
 pub use antiphon_playbook::{
@@ -36,5 +37,6 @@ pub use report::{Answered, FullReport, Report, Requested, State, Told};
 pub(crate) use store::Omitted;
 pub use store::{Begun, Folder, Journal, Lock, Store, StoreError, Way};
 pub use task::{check_tasks, has_tasks};
+pub(crate) use warnings::warnings;
 
 pub use crate::text::some_nodes;

@@ -149,6 +149,7 @@ pub fn replay(
                             .unwrap_or_default(),
                     });
                 }
+                run.keep_as_sent(asked);
                 *published = true;
             }
             Record::Started { .. } => {}

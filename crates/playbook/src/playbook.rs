@@ -114,6 +114,10 @@ pub struct Step {
     pub allow_failed: Count,
     /// The request that undoes the step.
     pub undo: Option<Request>,
+    /// The key `follow`. `None` if the author has not decided about it.
+    pub follow: Option<bool>,
+    /// The key `follow` of the undo, or else the one that the undo inherits.
+    pub undo_follow: Option<bool>,
     /// The treatment of nodes that may have executed the step before a crash.
     pub after_crash: AfterCrash,
 }

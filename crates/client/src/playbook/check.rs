@@ -74,7 +74,7 @@ fn checked(
     action.inputs(&pairs(inputs)).map_err(|error| error.redacted(is_secret))
 }
 
-fn place(step: &Step, key: &str) -> String {
+pub(super) fn place(step: &Step, key: &str) -> String {
     format!("step {:?}, {key}", step.name)
 }
 

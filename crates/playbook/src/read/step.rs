@@ -6,7 +6,9 @@ use super::{
     meant, rollout,
     table::{Field, Reader, Table},
 };
-use crate::{AfterCrash, Count, Request, Retry, Step, Steps, Work, problem::suggestion};
+use crate::{
+    AfterCrash, Count, Request, Retry, Step, Steps, Work, problem::suggestion, yaml::characters,
+};
 
 const RETRY_EVERY_DEFAULT: Duration = Duration::from_secs(10);
 const ENVIRONMENT_DEFAULT: &str = "production";
@@ -99,10 +101,11 @@ fn step(reader: &mut Reader, field: &Field<'_>, place: Place<'_>) -> Option<Step
     let asks = matches!(*kind, "action" | "task");
     let inner = Place { inherits: with_nodes, set: on.as_deref().or(place.set), ..place };
     let problems = reader.problems.len();
+    let follow = if *kind == "action" { follow(reader, &mut table) } else { None };
     let work = match *kind {
         "wait" => table.take("wait").and_then(|field| reader.duration(&field)).map(Work::Wait),
         "steps" => Some(group(reader, &mut table, inner)),
-        _ => request(reader, &mut table, kind).map(Work::Request),
+        _ => request(reader, &mut table, kind, follow).map(Work::Request),
     };
     // A step with a mistake is incomplete, so it is unknown whether it asks nodes.
     if let (Some(field), Some(work @ Work::Steps { .. })) = (&on_field, &work)
@@ -131,6 +134,8 @@ fn step(reader: &mut Reader, field: &Field<'_>, place: Place<'_>) -> Option<Step
         timeout: None,
         allow_failed: Count::Nodes(0),
         undo: None,
+        follow,
+        undo_follow: None,
         after_crash: AfterCrash::Ask,
     };
     if matches!(step.work, Work::Request(_)) {
@@ -179,7 +184,9 @@ fn tries(reader: &mut Reader, table: &mut Table<'_>, step: &mut Step, place: Pla
         }
     }
     if let Some(field) = table.take("undo") {
-        step.undo = undo(reader, &field);
+        let undo = undo(reader, &field, step.follow);
+        step.undo_follow = undo.as_ref().and_then(|(_, follow)| *follow);
+        step.undo = undo.map(|(request, _)| request);
         let here = matches!(&step.work, Work::Request(request) if !request.is_for_nodes());
         if here && step.undo.as_ref().is_some_and(Request::is_for_nodes) {
             let message =
@@ -269,7 +276,12 @@ fn retry(reader: &mut Reader, field: &Field<'_>) -> Option<Retry> {
     Some(Retry { times: times?, every, silent: silent.unwrap_or(false) })
 }
 
-fn undo(reader: &mut Reader, field: &Field<'_>) -> Option<Request> {
+/// Returns the request of an undo, and its `follow`.
+fn undo(
+    reader: &mut Reader,
+    field: &Field<'_>,
+    follow_of_step: Option<bool>,
+) -> Option<(Request, Option<bool>)> {
     const UNDOES: [&str; 3] = ["action", "task", "command"];
     let mut table = reader.table(field)?;
     let kinds: Vec<_> = UNDOES.into_iter().filter(|kind| table.has(kind)).collect();
@@ -277,14 +289,31 @@ fn undo(reader: &mut Reader, field: &Field<'_>) -> Option<Request> {
         reader.problem(field, "expected exactly one of action, task and command".to_owned());
         return None;
     };
-    let request = request(reader, &mut table, kind);
+    let mut own_follow = None;
+    if *kind == "action" {
+        // Unless it is followed, a shell command succeeds whatever its exit code.
+        let action = table.take("action").and_then(|field| characters(field.node));
+        let inherited =
+            follow_of_step.filter(|_| matches!(action, Some("shell.run" | "shell.start")));
+        own_follow = follow(reader, &mut table).or(inherited);
+    }
+    let request = request(reader, &mut table, kind, own_follow);
     reader.finish(table, &format!("undo with {kind}"));
-    request
+    Some((request?, own_follow))
 }
 
-fn request(reader: &mut Reader, table: &mut Table<'_>, kind: &str) -> Option<Request> {
+fn follow(reader: &mut Reader, table: &mut Table<'_>) -> Option<bool> {
+    table.take("follow").and_then(|field| reader.boolean(&field))
+}
+
+fn request(
+    reader: &mut Reader,
+    table: &mut Table<'_>,
+    kind: &str,
+    follow: Option<bool>,
+) -> Option<Request> {
     match kind {
-        "action" => action(reader, table),
+        "action" => action(reader, table, follow),
         "task" => task(reader, table),
         "command" => {
             let program = table.take("command").map(|field| reader.program(&field));
@@ -295,10 +324,9 @@ fn request(reader: &mut Reader, table: &mut Table<'_>, kind: &str) -> Option<Req
     }
 }
 
-fn action(reader: &mut Reader, table: &mut Table<'_>) -> Option<Request> {
+fn action(reader: &mut Reader, table: &mut Table<'_>, follow: Option<bool>) -> Option<Request> {
     let field = table.take("action")?;
     let inputs = table.take("inputs").map(|field| reader.map(&field)).unwrap_or_default();
-    let follow = table.take("follow").and_then(|field| reader.boolean(&field)).unwrap_or(false);
     let text = reader.plain(&field)?;
     let parts: Vec<_> = text.split('.').collect();
     match parts.as_slice() {
@@ -306,7 +334,7 @@ fn action(reader: &mut Reader, table: &mut Table<'_>) -> Option<Request> {
             agent: (*agent).to_owned(),
             action: (*action).to_owned(),
             inputs,
-            follow,
+            follow: follow.unwrap_or(false),
         }),
         _ => {
             let example = text.replace(char::is_whitespace, ".");

@@ -54,6 +54,15 @@ impl Run {
         self.active = Some(Active::Asking(Box::new(asking)));
     }
 
+    /// Lets the current request keep the terms that the journal has for it.
+    pub(crate) fn keep_as_sent(&mut self, sent: &Asked) {
+        if let Some(Active::Asking(asking)) = &mut self.active
+            && asking.id == sent.id
+        {
+            asking.keep_as_sent(sent);
+        }
+    }
+
     pub(super) fn on_answer(&mut self, ask: AskId, node: &str, answer: &Answer) {
         let is_missed = answer.is_absent && self.may_miss(node);
         let Some(Active::Asking(asking)) = &mut self.active else { return };

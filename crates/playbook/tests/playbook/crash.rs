@@ -68,6 +68,26 @@ fn a_run_that_was_stopped_and_killed_before_it_began_ends_and_asks_nobody() {
     assert!(world.who("disable", false).is_empty());
 }
 
+#[test]
+fn stored_run_keeps_its_timeout_although_its_undo_is_now_followed() {
+    let text = |follow: &str| {
+        format!(
+            "{{playbook: 1, name: x, nodes: {{all: {{}}}}, always: [{{name: end, command: [end]}}], \
+             steps: [{{name: a, on: all, action: puppet.runonce, follow: true, \
+             undo: {{action: shell.start{follow}}}}}]}}"
+        )
+    };
+    // Until 0.9.0, an undo without that key was not followed.
+    let fate = |seen: &Seen| if seen.undo { Fate::Silent } else { Fate::Good(json!({})) };
+    let mut world = World::new(&text(", follow: false"), &[("eu", 1)], fate);
+    let stored = world.run();
+
+    world.playbook = antiphon_playbook::Playbook::parse(&text("")).unwrap();
+    world.setup.timeouts.insert("shell".into(), std::time::Duration::from_secs(3600));
+
+    assert_eq!(world.replayed().outcome(), stored);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
 

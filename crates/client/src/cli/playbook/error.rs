@@ -1,7 +1,7 @@
 //! Errors of the `antiphon playbook` commands.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use antiphon_playbook::Mask;
 
@@ -57,6 +57,14 @@ pub(super) enum PlaybookError {
     Command(#[from] CommandError),
 }
 
+/// Describes a problem with its file, line and key.
+pub(super) fn located(path: &Path, Problem { line, key, message }: &Problem) -> String {
+    match key.as_str() {
+        "" => format!("{}:{line}: {message}", path.display()),
+        key => format!("{}:{line}: {key}: {message}", path.display()),
+    }
+}
+
 fn advice_to_allow(regions: Option<&str>) -> String {
     regions.map_or_else(String::new, |regions| {
         format!("; to run the playbook on the other nodes, add --allow-missing-regions {regions}")
@@ -81,12 +89,7 @@ impl PlaybookError {
     pub(super) fn lines(&self) -> Vec<String> {
         match self {
             Self::Wrong { path, problems } => {
-                let path = path.display();
-                let line = |problem: &Problem| match problem.key.as_str() {
-                    "" => format!("{path}:{}: {}", problem.line, problem.message),
-                    key => format!("{path}:{}: {key}: {}", problem.line, problem.message),
-                };
-                problems.iter().map(line).collect()
+                problems.iter().map(|problem| located(path, problem)).collect()
             }
             Self::Inputs(wrong) => wrong.iter().map(|wrong| format!("error: {wrong}")).collect(),
             Self::Drive { run, source } => {

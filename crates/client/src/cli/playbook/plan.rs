@@ -15,6 +15,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::begin::{Prepared, find, own_region};
+use super::error::located;
 use super::nodes::{Found, SearchContext};
 use super::{FileArgs, PlaybookError, TasksFromArgs, finish, pairs, read, wrong};
 use crate::cli::session::Session;
@@ -25,7 +26,7 @@ use crate::fabric::Missing;
 use crate::job::Access;
 use crate::missed::Missed;
 use crate::outcome::JobUse;
-use crate::playbook::{Playbook, Secrets, Setup, check, some_nodes};
+use crate::playbook::{Playbook, Secrets, Setup, check, some_nodes, warnings};
 use crate::text::clean;
 
 /// The maximum number of nodes to name for each wave. `-v` names all.
@@ -76,6 +77,10 @@ pub struct PlanDocument<'a> {
     playbook: &'a str,
     /// All steps. Nested steps follow their outer step.
     steps: &'a [Planned],
+    /// The warnings about steps, for people. Left out if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.10.0"))]
+    warnings: Vec<String>,
     #[serde(flatten)]
     missing: Missing,
     #[serde(flatten)]
@@ -131,10 +136,26 @@ impl CheckArgs {
         if !problems.is_empty() {
             return Err(wrong(&self.file.file, problems));
         }
+        console.print(&warning_lines(&self.file.warnings(&playbook, &values)))?;
         let (steps, inputs) = (playbook.all_steps().len(), playbook.inputs.len());
         console.print(&format!("{}: valid, {steps} steps, {inputs} inputs\n", playbook.name))?;
         Ok(Verdict::Good)
     }
+}
+
+impl FileArgs {
+    fn warnings(&self, playbook: &Playbook, values: &Values) -> Vec<String> {
+        // A masked secret is not the value that a run would use.
+        let mut known = values.clone();
+        let masked = playbook.mask_inputs(values);
+        known.retain(|name, value| masked.get(name) == Some(value));
+        warnings(playbook, &known).iter().map(|warning| located(&self.file, warning)).collect()
+    }
+}
+
+/// Formats warnings for standard output. On standard error, they would make cron send mail.
+fn warning_lines(warnings: &[String]) -> String {
+    warnings.iter().map(|warning| ["warning: ", &clean(warning), "\n"].concat()).collect()
 }
 
 /// Returns the inputs that were given or have a default. Missing inputs are not an error here.
@@ -174,10 +195,14 @@ impl PlanArgs {
         let missing = found.shortfall.missing();
         let planned = outline(&prepared.playbook, &begun?.setup, &found)?;
         warn_of_missing_facts(&planned, console);
+        let setup = Setup { inputs: prepared.inputs.clone(), ..Setup::default() };
+        let values = setup.values(&prepared.playbook, Secrets::Plain);
+        let warnings = self.file.warnings(&prepared.playbook, &values);
         if self.format.is_document() {
             let document = PlanDocument {
                 playbook: &prepared.playbook.name,
                 steps: &planned,
+                warnings,
                 missing,
                 missed: &found.shortfall.missed,
             };
@@ -185,6 +210,7 @@ impl PlanArgs {
         } else {
             let named = if self.verbose { usize::MAX } else { NAMED };
             console.print(&clean(&(text(&planned, named) + &missing.footer())))?;
+            console.print(&warning_lines(&warnings))?;
         }
         open.job.remove_skipped_from_missed(&mut found.shortfall.missed);
         Ok(end::with_result(
