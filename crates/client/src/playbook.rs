@@ -29,9 +29,11 @@ pub use antiphon_playbook::{
 pub use check::{check, timeouts};
 pub(crate) use collective::by_collective;
 pub use describe::told;
+pub(crate) use describe::unfinished_nodes;
 pub(crate) use drive::since;
 pub use drive::{DriveError, Driver, Question, Taken, Watcher};
 pub use inputs::{OriginError, find_inputs};
+pub(crate) use page::full_page;
 pub use page::page;
 pub use report::{Answered, FullReport, Report, Requested, State, Told};
 pub(crate) use store::Omitted;

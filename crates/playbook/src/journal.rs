@@ -23,6 +23,8 @@ pub enum Record {
         /// The event.
         event: Event,
     },
+    /// The time at the next event, in seconds since 1970. Only runs with `${batch.started}` have it.
+    Clock(u64),
     /// A request that the driver is about to send, without secrets.
     Asked(Asked),
     /// The start of followed work on a node, by which the driver finds that work again after a
@@ -135,6 +137,7 @@ pub fn replay(
                     actions.push((*when, action));
                 }
             }
+            Record::Clock(seconds) => run.set_clock(*seconds),
             Record::Asked(asked) => {
                 let same = |expected: &Asked| {
                     (expected.id, &expected.step, &expected.nodes)

@@ -36,9 +36,9 @@ pub use playbook::{
 pub use problem::{Problem, Problems, suggestion};
 pub use request::Request;
 pub use run::{
-    Action, Answer, AskId, Asked, Decision, Event, HERE, Judged, Left, News, Outcome, Purpose,
-    Region, Run, Secrets, Setup, Verdict,
+    Action, Answer, AskId, Asked, Decision, Event, HERE, Judged, Left, Midway, News, Outcome,
+    Purpose, Region, Run, Secrets, Setup, Verdict,
 };
 pub use simulate::{ANSWER, Reach, Simulated, Trial, Trouble};
-pub use template::{Values, as_text};
+pub use template::{BATCH_NODES, BATCH_STARTED, Values, as_text};
 pub use waves::{Group, Wave, check_regions_have_waves, place, remaining_waves, waves};

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Condition, Count, Input, Name, Problems, Request, natural, read,
-    template::{Values, expand_text},
+    template::{BATCH_NODES, Values, expand_text, uses},
 };
 
 /// A parsed playbook.
@@ -257,6 +257,21 @@ fn collect(steps: &Steps, all: &mut Vec<Arc<Step>>) {
                 collect(&rollout.check, all);
             }
         }
+    }
+}
+
+impl Step {
+    /// Returns true if the step itself asks nodes, or acts on this host for the nodes of a batch.
+    pub fn concerns_nodes(&self) -> bool {
+        matches!(&self.work, Work::Request(request) if request.is_for_nodes())
+            || self.uses(BATCH_NODES)
+    }
+
+    /// Returns true if the step's request, undo or conditions have the placeholder with this name.
+    pub(crate) fn uses(&self, name: &str) -> bool {
+        matches!(&self.work, Work::Request(request) if request.uses(name))
+            || self.undo.as_ref().is_some_and(|undo| undo.uses(name))
+            || self.when.iter().chain(&self.expect).any(|condition| uses(&condition.value, name))
     }
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     Mask,
-    template::{Values, as_text, expand_text, expand_value},
+    template::{Values, as_text, expand_argument, expand_text, expand_value, uses, value_uses},
 };
 
 /// A request to nodes, or an operation on this host.
@@ -96,7 +96,30 @@ impl Request {
 
     /// Returns the request with its placeholders replaced.
     pub fn expand(&self, values: &Values) -> Self {
-        self.map(|text| expand_text(text, values), |value| expand_value(value, values))
+        let mut expanded =
+            self.map(|text| expand_text(text, values), |value| expand_value(value, values));
+        if let (Self::Command { program: written, .. }, Self::Command { program, .. }) =
+            (self, &mut expanded)
+        {
+            *program = written.iter().flat_map(|text| expand_argument(text, values)).collect();
+        }
+        expanded
+    }
+
+    /// Returns true if the request has the placeholder with this name.
+    pub(crate) fn uses(&self, name: &str) -> bool {
+        let in_text = |text: &String| uses(text, name);
+        let in_value = |value: &Value| value_uses(value, name);
+        match self {
+            Self::Action { inputs, .. } => inputs.values().any(in_value),
+            Self::Task { inputs, run_as, environment, .. } => {
+                inputs.values().any(in_value) || run_as.iter().chain([environment]).any(in_text)
+            }
+            Self::Command { program, env } => program.iter().chain(env.values()).any(in_text),
+            Self::Webhook { url, headers, body, .. } => {
+                headers.values().chain([url]).any(in_text) || body.iter().any(in_value)
+            }
+        }
     }
 
     /// Returns the request without secrets that its playbook or other inputs contain in clear.

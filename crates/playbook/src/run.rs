@@ -9,9 +9,11 @@
 //! the events of its journal, followed by [`Event::Resumed`].
 
 mod asking;
+mod batch;
 mod board;
 mod event;
 mod list;
+mod midway;
 mod requests;
 mod rolling;
 mod secrets;
@@ -37,9 +39,10 @@ pub use self::{
         Action, Answer, AskId, Asked, Decision, Event, HERE, Judged, Left, News, Outcome, Purpose,
         Verdict,
     },
+    midway::Midway,
     setup::{Secrets, Setup},
 };
-use crate::{AfterCrash, Mask, Name, Playbook, Request, Step, Values};
+use crate::{AfterCrash, BATCH_STARTED, Mask, Name, Playbook, Request, Step, Values};
 
 /// A run of a playbook.
 #[derive(Debug)]
@@ -52,6 +55,8 @@ pub struct Run {
     shown: Values,
     mask: Mask,
     now: Duration,
+    /// The time in seconds since 1970. `None` if no step needs it.
+    clock: Option<u64>,
     phase: Phase,
     stack: Vec<Frame>,
     active: Option<Active>,
@@ -62,6 +67,8 @@ pub struct Run {
     missed: BTreeSet<Name>,
     /// The nodes that a step may have changed, with the latest such step.
     touched: BTreeMap<Name, Name>,
+    /// The nodes that had further steps when a failure or a stop request ended these.
+    cut_short: BTreeSet<Name>,
     /// The nodes that may have executed steps before a crash, with these steps.
     unknown: BTreeMap<Name, Vec<String>>,
     /// True if a rollout has continued without counting a node on which Puppet is disabled.
@@ -111,6 +118,7 @@ impl Run {
         let shown = setup.values(&playbook, Secrets::Masked);
         Self {
             mask: Mask::new(&playbook, &setup.inputs),
+            clock: playbook.all_steps().iter().any(|step| step.uses(BATCH_STARTED)).then_some(0),
             playbook,
             setup,
             values,
@@ -122,6 +130,7 @@ impl Run {
             failed: BTreeMap::new(),
             missed: BTreeSet::new(),
             touched: BTreeMap::new(),
+            cut_short: BTreeSet::new(),
             unknown: BTreeMap::new(),
             has_passed_over_disabled_nodes: false,
             last_id: 0,
@@ -220,7 +229,9 @@ impl Run {
             }
         }
         match &self.active {
-            Some(Active::Asking(asking)) => parts.push(asking.position()),
+            Some(Active::Asking(asking)) => {
+                parts.push(self.activity().unwrap_or_else(|| asking.describe(&asking.path)))
+            }
             Some(Active::Pause { what, .. }) => parts.push(what.clone()),
             None if self.is_done() => parts.push("ended".to_owned()),
             Some(Active::Confirm { .. }) | None => {}
@@ -240,7 +251,7 @@ impl Run {
     pub fn outcome(&self) -> Outcome {
         let left = self.left.iter().map(|(taken, why)| Left {
             step: taken.path.clone(),
-            nodes: taken.nodes.clone(),
+            nodes: taken.concerned(),
             why: why.clone(),
         });
         let left: Vec<_> = left.collect();
@@ -373,6 +384,10 @@ impl Run {
     fn alive(&self, nodes: &[Name]) -> Vec<Name> {
         let has_left = |node: &Name| self.failed.contains_key(node) || self.missed.contains(node);
         nodes.iter().filter(|node| !has_left(node)).cloned().collect()
+    }
+
+    fn is_in_rollout(&self) -> bool {
+        self.stack.iter().any(|frame| matches!(frame, Frame::Rolling(_)))
     }
 
     fn fresh_id(&mut self) -> AskId {

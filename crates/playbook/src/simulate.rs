@@ -82,6 +82,7 @@ impl Trial {
                 continue;
             }
             let step: Name = asked.step.into();
+            // Programs do not fail for single nodes, so `on_behalf_of` does not count here.
             for node in asked.nodes {
                 trial.steps.entry(node).or_default().push(step.clone());
             }
@@ -114,7 +115,7 @@ impl Trial {
                         self.answer(&asked, trouble, now, &mut agenda);
                         let inside = |name: &String| asked.step.starts_with(name.as_str());
                         if asked.purpose == Purpose::Do && rollout.as_ref().is_some_and(inside) {
-                            reached.extend(asked.nodes.iter().cloned());
+                            reached.extend(asked.nodes.iter().chain(&asked.on_behalf_of).cloned());
                         }
                         records.push(Record::Asked(asked));
                     }

@@ -9,6 +9,11 @@ use crate::problem::suggestion;
 /// The values of placeholders, by name, such as `inputs.version` or `run.id`.
 pub type Values = BTreeMap<String, Value>;
 
+/// The placeholder for the nodes of the current batch that are still in the run.
+pub const BATCH_NODES: &str = "batch.nodes";
+/// The placeholder for the time at which the current batch began, in seconds since 1970.
+pub const BATCH_STARTED: &str = "batch.started";
+
 enum Piece<'a> {
     Text(&'a str),
     Name(&'a str),
@@ -36,12 +41,40 @@ fn pieces(text: &str) -> Result<Vec<Piece<'_>>, String> {
     Ok(pieces)
 }
 
-/// Checks that every placeholder in a text has a known name.
+/// Checks the placeholders of a text that may also become a list, or several arguments.
+pub(crate) fn check_value(text: &str, known: &BTreeSet<String>) -> Result<(), String> {
+    if is_batch_nodes(text) && known.contains(BATCH_NODES) { Ok(()) } else { check(text, known) }
+}
+
+/// Returns true if a text is `${batch.nodes}`, and nothing else.
+pub(crate) fn is_batch_nodes(text: &str) -> bool {
+    only_name(&pieces(text).unwrap_or_default()) == Some(BATCH_NODES)
+}
+
+/// Returns the name of the placeholder, if a text consists of only one.
+fn only_name<'a>(pieces: &[Piece<'a>]) -> Option<&'a str> {
+    let mut pieces = pieces.iter().filter(|piece| !matches!(piece, Piece::Text("")));
+    match (pieces.next(), pieces.next()) {
+        (Some(Piece::Name(name)), None) => Some(name),
+        _ => None,
+    }
+}
+
+/// Checks that every placeholder in a text has a known name, and can be part of a text.
 pub(crate) fn check(text: &str, known: &BTreeSet<String>) -> Result<(), String> {
     for piece in pieces(text)? {
         let Piece::Name(name) = piece else { continue };
+        if name == BATCH_NODES && known.contains(name) {
+            // Nodes choose their own names, which must not reach a shell or a URL as part of a text.
+            return Err(format!(
+                "${{{name}}} is a list, so it must be a whole argument of a command, or a whole value in inputs or body"
+            ));
+        }
         if known.contains(name) {
             continue;
+        }
+        if [BATCH_NODES, BATCH_STARTED].contains(&name) {
+            return Err(format!("${{{name}}} is known only in the steps of a rollout"));
         }
         let input = format!("inputs.{name}");
         let near = known.get(&input).map(String::as_str);
@@ -77,9 +110,8 @@ pub(crate) fn has_names(text: &str) -> bool {
 pub(crate) fn expand(text: &str, values: &Values) -> Value {
     // The parser has already rejected invalid texts.
     let Ok(pieces) = pieces(text) else { return Value::from(text) };
-    let named: Vec<_> = pieces.iter().filter(|piece| !matches!(piece, Piece::Text(""))).collect();
-    if let [Piece::Name(name)] = named.as_slice() {
-        return values.get(*name).cloned().unwrap_or(Value::Null);
+    if let Some(name) = only_name(&pieces) {
+        return values.get(name).cloned().unwrap_or(Value::Null);
     }
     let mut whole = String::new();
     for piece in pieces {
@@ -96,6 +128,31 @@ pub(crate) fn expand(text: &str, values: &Values) -> Value {
 /// Replaces the placeholders in a text. The result is always a string.
 pub(crate) fn expand_text(text: &str, values: &Values) -> String {
     as_text(&expand(text, values))
+}
+
+/// Replaces the placeholders in an argument of a program. `${batch.nodes}` becomes one argument for each
+/// node, whereas any other list stays one argument.
+pub(crate) fn expand_argument(text: &str, values: &Values) -> Vec<String> {
+    let value = expand(text, values);
+    match value.as_array().filter(|_| is_batch_nodes(text)) {
+        Some(nodes) => nodes.iter().map(as_text).collect(),
+        None => vec![as_text(&value)],
+    }
+}
+
+/// Returns true if some string in a value has the placeholder with this name.
+pub(crate) fn value_uses(value: &Value, name: &str) -> bool {
+    match value {
+        Value::String(text) => uses(text, name),
+        Value::Array(items) => items.iter().any(|item| value_uses(item, name)),
+        Value::Object(map) => map.values().any(|value| value_uses(value, name)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
+}
+
+/// Returns true if a text has the placeholder with this name.
+pub(crate) fn uses(text: &str, name: &str) -> bool {
+    names(text).any(|used| used == name)
 }
 
 /// Replaces the placeholders in every string of a value.

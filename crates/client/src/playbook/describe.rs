@@ -2,12 +2,20 @@
 
 use std::fmt::Write as _;
 
-use antiphon_playbook::{News, Purpose, place};
+use antiphon_playbook::{Name, News, Purpose, place};
 
 use crate::text::some_nodes;
 
 /// The maximum number of failed nodes to name on one line, and of nodes with an unknown result.
 const NAMED: usize = 5;
+
+/// The maximum number of nodes to name in a line about unfinished work. `-o json` has all.
+const UNFINISHED_NAMED: usize = 500;
+
+/// Returns the names of nodes that the user may have to repair by hand.
+pub(crate) fn unfinished_nodes(nodes: &[Name]) -> String {
+    some_nodes(nodes.iter().map(|node| &**node), UNFINISHED_NAMED)
+}
 
 /// Describes an event on one line.
 pub fn told(news: &News) -> String {

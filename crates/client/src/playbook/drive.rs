@@ -154,6 +154,11 @@ impl Driver {
     fn handle(&mut self, event: Event, watcher: &mut dyn Watcher) -> Result<(), DriveError> {
         let at = self.now();
         let event = self.run.without_secrets(event);
+        let seconds = since(0).as_secs();
+        if self.run.needs_clock(seconds) {
+            self.journal.write(&Record::Clock(seconds))?;
+            self.run.set_clock(seconds);
+        }
         self.journal.write(&Record::Event { at, event: event.clone() })?;
         self.actions.extend(self.run.handle(event, at));
         watcher.show(&self.run);
@@ -187,6 +192,9 @@ impl Driver {
         // The request must be on the disk before it is sent.
         self.journal.write(&Record::Asked(asked.clone()))?;
         self.journal.sync()?;
+        if let Some(activity) = self.run.activity() {
+            watcher.begin_request(self.now(), &activity);
+        }
         match asked.to_send() {
             Request::Action { agent, action, inputs, follow } => {
                 let ddl = find(agent, &client.config.libraries).map_err(|error| error.to_string());

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use antiphon_playbook::{HERE, Name, Purpose};
+use antiphon_playbook::{HERE, Midway, Name, Purpose};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
+use super::describe::unfinished_nodes;
 use super::report::{Answered, Report, Requested};
 
 const STYLE: &str = include_str!("page.css");
@@ -15,6 +16,11 @@ const NODES_MAX: usize = 500;
 
 /// Returns the report as an HTML page.
 pub fn page(report: &Report) -> String {
+    full_page(report, &Midway::default())
+}
+
+/// Does the same as [`page`], and adds the nodes that the run has left in the middle of their steps.
+pub(crate) fn full_page(report: &Report, midway: &Midway) -> String {
     let state = report.state_word();
     let page = html! {
         (DOCTYPE)
@@ -38,6 +44,14 @@ pub fn page(report: &Report) -> String {
                 @if let Some(error) = &report.error { p.error { (error) } }
                 @if !report.regions.is_empty() { (regions(report)) }
                 (problems(report))
+                @if !midway.healthy.is_empty() {
+                    h2 { "Not failed, but in the middle of their steps" }
+                    table {
+                        @for (step, nodes) in &midway.healthy {
+                            tr { td { (unfinished_nodes(nodes)) } td { "last step: " (step) } }
+                        }
+                    }
+                }
                 h2 { "Requests" }
                 @for request in &report.requests { (requested(request)) }
             }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use antiphon_playbook::journal::{JournalError, Record, replay};
 use antiphon_playbook::{
-    Action, AskId, Asked, Event, HERE, Left, Name, Playbook, Purpose, Verdict,
+    Action, Answer, AskId, Asked, Event, HERE, Left, Midway, Name, Playbook, Purpose, Verdict,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -88,6 +88,10 @@ pub struct FullReport {
     /// The fields that are released as a type of their own, which cannot get new ones.
     #[serde(flatten)]
     pub report: Report,
+    /// The nodes that have got some of their steps, but have not passed all. Left out if there are none.
+    #[serde(skip_serializing_if = "Midway::is_empty")]
+    #[schemars(extend("$comment" = "since 0.10.0"))]
+    pub(crate) midway: Midway,
     /// Those of the skipped nodes that went offline during the run.
     #[serde(skip)]
     pub(crate) went_offline: BTreeSet<Name>,
@@ -122,7 +126,8 @@ pub struct Requested {
     pub attempt: u32,
     /// The request, for people; without secrets.
     pub request: String,
-    /// The nodes that were asked, with their answers. An empty name is this machine.
+    /// The nodes that were asked, with their answers. An empty name is this machine. The nodes for which
+    /// it ran a step with `${batch.nodes}` share its result.
     pub nodes: BTreeMap<Name, Answered>,
 }
 
@@ -216,7 +221,7 @@ impl FullReport {
             missed: by_region(&went_offline, begun),
             job: None,
         };
-        Ok(Self { report, went_offline })
+        Ok(Self { report, midway: replayed.run.midway(), went_offline })
     }
 }
 
@@ -260,7 +265,7 @@ impl Report {
         }
     }
 
-    /// Returns true if a request was made to nodes, and not only to programs on this host.
+    /// Returns true if a request was made to nodes, or to a program on their behalf.
     pub fn asked_nodes(&self) -> bool {
         let mut nodes = self.requests.iter().flat_map(|request| request.nodes.keys());
         nodes.any(|node| &**node != HERE)
@@ -282,6 +287,17 @@ impl Report {
 }
 
 impl Requested {
+    fn enter(&mut self, node: &Name, answer: &Answer, at: Duration) {
+        let Some(answered) = self.nodes.get_mut(node) else { return };
+        answered.data = answer.data.clone();
+        let enter = |answered: &mut Answered| {
+            answered.at_ms = (!answer.lacks_result).then(|| millis(at));
+            answered.status = (!answer.lacks_result).then_some(answer.status);
+            answered.message.clone_from(&answer.message);
+        };
+        if &**node == HERE { self.nodes.values_mut().for_each(enter) } else { enter(answered) }
+    }
+
     fn changed_no_node(&self) -> bool {
         let action = self.request.split(' ').next().and_then(|name| name.split_once('.'));
         let mut answers = self.nodes.iter().filter(|(node, _)| &***node != HERE);
@@ -315,16 +331,12 @@ fn requests(begun: &Begun, records: &[Record]) -> Vec<Requested> {
             Record::Event { at, event: Event::Answered { ask, node, answer } } => {
                 now = *at;
                 let request = numbers.get(ask).and_then(|number| requests.get_mut(*number));
-                let Some(answered) = request.and_then(|request| request.nodes.get_mut(node)) else {
-                    continue;
-                };
-                answered.at_ms = (!answer.lacks_result).then(|| millis(*at));
-                answered.status = (!answer.lacks_result).then_some(answer.status);
-                answered.message.clone_from(&answer.message);
-                answered.data = answer.data.clone();
+                if let Some(request) = request {
+                    request.enter(node, answer, *at);
+                }
             }
             Record::Event { at, .. } => now = *at,
-            Record::Started { .. } => {}
+            Record::Clock(_) | Record::Started { .. } => {}
         }
     }
     requests
@@ -354,13 +366,14 @@ fn requested(begun: &Begun, asked: &Asked, at: Duration) -> Requested {
         region: fleet.region(node).filter(|_| &**node != HERE).cloned(),
         ..Answered::default()
     };
+    let nodes = asked.nodes.iter().chain(&asked.on_behalf_of);
     Requested {
         at_ms: millis(at),
         step: asked.step.clone(),
         purpose: asked.purpose,
         attempt: asked.attempt,
         request: asked.request.to_string(),
-        nodes: asked.nodes.iter().map(|node| (node.clone(), answered(node))).collect(),
+        nodes: nodes.map(|node| (node.clone(), answered(node))).collect(),
     }
 }
 

@@ -7,7 +7,8 @@ use super::{
     table::{Field, Reader, Table},
 };
 use crate::{
-    AfterCrash, Count, Request, Retry, Step, Steps, Work, problem::suggestion, yaml::characters,
+    AfterCrash, BATCH_NODES, BATCH_STARTED, Count, Request, Retry, Step, Steps, Work,
+    problem::suggestion, yaml::characters,
 };
 
 const RETRY_EVERY_DEFAULT: Duration = Duration::from_secs(10);
@@ -147,7 +148,8 @@ fn step(reader: &mut Reader, field: &Field<'_>, place: Place<'_>) -> Option<Step
 
 /// Returns true if nodes are asked by this work, or by steps in it.
 fn asks_nodes(work: &Work) -> bool {
-    let any = |steps: &Steps| steps.iter().any(|step| asks_nodes(&step.work));
+    let any =
+        |steps: &Steps| steps.iter().any(|step| step.concerns_nodes() || asks_nodes(&step.work));
     match work {
         Work::Request(request) => request.is_for_nodes(),
         Work::Wait(_) => false,
@@ -245,6 +247,7 @@ fn when(reader: &mut Reader, field: &Field<'_>) -> Vec<crate::Condition> {
 }
 
 fn group(reader: &mut Reader, table: &mut Table<'_>, place: Place<'_>) -> Work {
+    let has_rollout = table.has("rollout");
     let rollout = table.take("rollout").and_then(|field| {
         let refusal = match place {
             Place { hook: true, .. } => Some("is not allowed in on_success, on_failure or always"),
@@ -262,7 +265,12 @@ fn group(reader: &mut Reader, table: &mut Table<'_>, place: Place<'_>) -> Work {
         Some(_) => Place { rollout: true, in_batches: place.set, ..place },
         None => place,
     };
+    let outer_names = reader.names.clone();
+    if has_rollout {
+        reader.names.extend([BATCH_NODES, BATCH_STARTED].map(str::to_owned));
+    }
     let steps = table.take("steps").map(|field| steps(reader, &field, place, "steps"));
+    reader.names = outer_names;
     Work::Steps { steps: steps.unwrap_or_default(), rollout }
 }
 

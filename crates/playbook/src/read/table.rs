@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::meant;
 use crate::{
-    Condition, Count, Problem, template,
+    BATCH_NODES, Condition, Count, Problem, template,
     yaml::{Key, Kind, Node, characters, describe, scalar},
 };
 
@@ -139,7 +139,7 @@ impl Reader {
             kind @ (Kind::Plain(text) | Kind::Quoted(text)) => {
                 let value = scalar(text, matches!(kind, Kind::Plain(_))).and_then(|value| {
                     match value.as_str() {
-                        Some(text) => template::check(text, &self.names).map(|()| value),
+                        Some(text) => template::check_value(text, &self.names).map(|()| value),
                         None => Ok(value),
                     }
                 });
@@ -225,12 +225,22 @@ impl Reader {
             );
             return Vec::new();
         }
-        let program: Vec<_> =
-            self.items(field).iter().filter_map(|item| self.text_or_integer(item)).collect();
+        let items = self.items(field);
+        let mut program = Vec::from_iter(items.first().and_then(|item| self.text_or_integer(item)));
+        program.extend(items.iter().skip(1).filter_map(|item| self.argument(item)));
         if program.is_empty() {
             self.problem(field, "is empty: add a program".to_owned());
         }
         program
+    }
+
+    /// Parses an argument of a program. Unlike the program's name, it may be `${batch.nodes}`.
+    fn argument(&mut self, field: &Field<'_>) -> Option<String> {
+        let nodes = characters(field.node).filter(|text| template::is_batch_nodes(text));
+        match nodes {
+            Some(text) if self.names.contains(BATCH_NODES) => Some(text.to_owned()),
+            Some(_) | None => self.text_or_integer(field),
+        }
     }
 
     /// Parses a text, such as an argument of a program. An integer does not need quotes.

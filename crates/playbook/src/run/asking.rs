@@ -5,7 +5,9 @@ use std::{
     time::Duration,
 };
 
-use super::{Action, Answer, AskId, Asked, Decision, Judged, Purpose, SharedStep};
+use super::{
+    Action, Answer, AskId, Asked, Decision, Judged, Purpose, SharedStep, batch::Batch, list::Taken,
+};
 use crate::{AfterCrash, Name, Request, Values};
 
 /// The reason for a failure without an answer.
@@ -23,6 +25,7 @@ pub(super) struct Asking {
     pub(super) request: Request,
     /// The request with its secrets, if it has any.
     plain: Option<Box<Request>>,
+    pub(super) batch: Batch,
     pub(super) state: State,
     attempt: u32,
     /// True if the request may have been sent before a crash.
@@ -59,17 +62,19 @@ pub(super) enum State {
 /// The result of [`Asking::advance`].
 pub(super) enum Next {
     Open,
-    Again(Asked),
+    Again,
     Done,
 }
 
 impl Asking {
-    pub(super) fn new(asked: Asked, step: SharedStep, now: Duration) -> Self {
-        let Asked { id, step: path, purpose, attempt, nodes, request, plain, timeout, resumed } =
-            asked;
+    pub(super) fn new(asked: Asked, taken: &Taken, now: Duration) -> Self {
+        let Asked {
+            id, step: path, purpose, attempt, nodes, request, plain, timeout, resumed, ..
+        } = asked;
         Self {
             id,
-            step,
+            step: taken.step.clone(),
+            batch: taken.batch.clone(),
             path,
             purpose,
             request,
@@ -98,11 +103,17 @@ impl Asking {
             purpose: self.purpose,
             attempt: self.attempt,
             nodes: self.open.iter().cloned().collect(),
+            on_behalf_of: self.on_behalf_of().to_vec(),
             request: self.request.clone(),
             plain: self.plain.clone(),
             timeout: self.timeout,
             resumed: false,
         }
+    }
+
+    /// Returns the step with these nodes, for its undo.
+    pub(super) fn taken(&self, nodes: Vec<Name>) -> Taken {
+        Taken { step: self.step.clone(), path: self.path.clone(), nodes, batch: self.batch.clone() }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
@@ -113,11 +124,34 @@ impl Asking {
         }
     }
 
-    pub(super) fn position(&self) -> String {
+    /// Returns a name of the step, with the purpose and the attempt of this request.
+    pub(super) fn describe(&self, step: &str) -> String {
         let undo = if self.purpose == Purpose::Undo { "undo " } else { "" };
-        let tries =
-            if self.attempt > 1 { format!(" (attempt {})", self.attempt) } else { String::new() };
-        format!("{undo}{}{tries}", self.path)
+        if !self.is_retry() {
+            return format!("{undo}{step}");
+        }
+        format!("{undo}{step} (attempt {} of {})", self.attempt, self.step.retry.times)
+    }
+
+    pub(super) fn is_retry(&self) -> bool {
+        self.attempt > 1
+    }
+
+    /// Returns the nodes that share the result of an operation on this host.
+    pub(super) fn on_behalf_of(&self) -> &[Name] {
+        if self.request.is_for_nodes() { &[] } else { &self.batch.nodes }
+    }
+
+    /// Returns the nodes whose result may still change.
+    pub(super) fn unfinished(&self) -> impl Iterator<Item = &Name> {
+        self.open.iter().chain(self.again.keys())
+    }
+
+    /// Returns the nodes that the step has changed or may still change, or on which it is not undone yet.
+    pub(super) fn concerned(&self) -> impl Iterator<Item = &Name> {
+        let changed = self.good.iter().filter(|node| !self.unchanged.contains(*node));
+        let changed = changed.filter(|_| self.purpose == Purpose::Do);
+        changed.chain(self.unfinished()).chain(self.on_behalf_of())
     }
 
     /// Checks whether an answer means success. Undo requests have no conditions.
@@ -150,7 +184,7 @@ impl Asking {
     /// Returns true if a node that is absent now may have got this request earlier.
     pub(super) fn may_have_been_sent(&self) -> bool {
         // After a crash, the driver follows the work that it has started, so it pings only other nodes.
-        self.attempt > 1 || (self.resumed && !self.request.outlasts_its_reply())
+        self.is_retry() || (self.resumed && !self.request.outlasts_its_reply())
     }
 
     /// Stops waiting for a node that has not got the request. Later attempts skip it.
@@ -195,7 +229,7 @@ impl Asking {
                 self.id = next;
                 self.attempt += 1;
                 self.state = State::Sent { deadline: now.saturating_add(self.timeout) };
-                Next::Again(self.asked())
+                Next::Again
             }
             State::Pausing { .. } | State::Sent { .. } | State::Doubt => Next::Open,
         }

@@ -149,6 +149,9 @@ pub struct Asked {
     pub attempt: u32,
     /// The names of the nodes, or only [`HERE`].
     pub nodes: Vec<Name>,
+    /// The nodes of the batch for which an operation on this host acts. They share its result.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub on_behalf_of: Vec<Name>,
     /// The request, with all placeholders replaced and all secrets masked.
     pub request: Request,
     /// The request with its secrets, if it has any. It is never stored.

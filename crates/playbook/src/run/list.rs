@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Action, Frame, HERE, News, Purpose, Run, SharedStep};
+use super::{Action, Frame, HERE, News, Purpose, Run, SharedStep, batch::Batch};
 use crate::{Condition, Name, Steps, Work};
 
 /// A list of steps in progress.
@@ -12,7 +12,7 @@ pub(super) struct List {
     /// The names of the enclosing steps.
     around: String,
     /// The nodes of steps without a node set of their own.
-    nodes: Vec<Name>,
+    pub(super) nodes: Vec<Name>,
     /// True if these nodes are a batch of a rollout.
     pub(super) is_batch: bool,
     /// The region that this list checks, if it is the `check` of a rollout.
@@ -29,6 +29,15 @@ pub(super) struct Taken {
     pub(super) step: SharedStep,
     pub(super) path: String,
     pub(super) nodes: Vec<Name>,
+    pub(super) batch: Batch,
+}
+
+impl Taken {
+    /// Returns the nodes, or this host together with the nodes for which it acts.
+    pub(super) fn concerned(&self) -> Vec<Name> {
+        let is_here = self.nodes.iter().any(|node| &**node == HERE);
+        self.nodes.iter().chain(self.batch.nodes.iter().filter(|_| is_here)).cloned().collect()
+    }
 }
 
 impl List {
@@ -51,6 +60,11 @@ impl List {
         self.failure = self.failure.take().or(failure);
     }
 
+    /// Returns the steps that have not begun.
+    pub(super) fn remaining(&self) -> &[SharedStep] {
+        self.steps.get(self.next..).unwrap_or_default()
+    }
+
     pub(super) fn upcoming(&self) -> Option<String> {
         match self.steps.get(self.next).filter(|_| self.failure.is_none()) {
             Some(step) => Some(step.name.clone()),
@@ -71,7 +85,7 @@ impl Run {
             }
             (None, _) => {}
         }
-        if let Some(taken) = list.done.pop() {
+        if let Some(mut taken) = list.done.pop() {
             let outermost = self.stack.is_empty();
             self.stack.push(Frame::List(list));
             if let Some(undo) = taken.step.undo.clone() {
@@ -80,10 +94,15 @@ impl Run {
                 if outermost && !here {
                     self.board.begin(&self.setup.fleet, &taken.nodes, board_end(false));
                 }
+                // The step itself may have missed a node of its batch.
+                taken.batch.nodes.retain(|node| !self.missed.contains(node));
                 let nodes = if here { vec![HERE.into()] } else { taken.nodes.clone() };
                 self.ask(&Taken { nodes, ..taken }, Purpose::Undo, &undo, out);
             }
             return;
+        }
+        if list.failure.is_some() {
+            self.cut_short.extend(self.waiting_in(&list, self.is_in_rollout()));
         }
         match self.stack.last_mut() {
             Some(Frame::List(around)) => around.fail(list.failure),
@@ -106,7 +125,6 @@ impl Run {
             around => format!("{around} / {}", step.name),
         };
         let all = step.on.as_ref().map_or(&*list.nodes, |set| self.setup.fleet.set(set)).to_vec();
-        let nodes = self.alive(&all);
         let outermost = self.stack.is_empty();
         let mut open =
             step.when.iter().filter(|when| !self.setup.decided.contains_key(&when.to_string()));
@@ -121,6 +139,8 @@ impl Run {
         if let Some(why) = unmet {
             return out.push(Action::Tell(News::StepSkipped { step: path, why }));
         }
+        let Some(batch) = self.batch_for(&step, &path, out) else { return };
+        let nodes = self.alive(&all);
         match &step.work {
             Work::Request(request) if request.is_for_nodes() => {
                 if nodes.is_empty() {
@@ -130,12 +150,12 @@ impl Run {
                     self.board.begin(&self.setup.fleet, &nodes, board_end(false));
                 }
                 let request = request.clone();
-                self.ask(&Taken { step, path, nodes }, Purpose::Do, &request, out);
+                self.ask(&Taken { step, path, nodes, batch }, Purpose::Do, &request, out);
             }
             Work::Request(request) => {
                 let request = request.clone();
                 let nodes = vec![HERE.into()];
-                self.ask(&Taken { step, path, nodes }, Purpose::Do, &request, out);
+                self.ask(&Taken { step, path, nodes, batch }, Purpose::Do, &request, out);
             }
             Work::Wait(lasts) => self.pause(*lasts, path, out),
             Work::Steps { steps, rollout: None } => {
@@ -146,14 +166,21 @@ impl Run {
                 if outermost {
                     self.board.begin(&self.setup.fleet, &nodes, board_end(true));
                 }
-                let taken = Taken { step: step.clone(), path, nodes: all };
+                let taken = Taken { step: step.clone(), path, nodes: all, batch };
                 self.roll_out(taken, rollout, out);
             }
         }
     }
 
+    /// Records a failure in the current list of steps.
+    pub(super) fn fail_list(&mut self, failure: Option<String>) {
+        if let Some(Frame::List(list)) = self.stack.last_mut() {
+            list.fail(failure);
+        }
+    }
+
     /// Returns the reason why a condition on inputs is not met. It contains no secrets.
-    fn unmet(&self, when: &Condition, inputs: &Value) -> Option<String> {
+    pub(super) fn unmet(&self, when: &Condition, inputs: &Value) -> Option<String> {
         match self.setup.decided.get(&when.to_string()) {
             Some(true) => None,
             Some(false) => {

@@ -9,7 +9,7 @@ use super::{
     asking::{Asking, Next},
     list::Taken,
 };
-use crate::{Name, Request, Step};
+use crate::{Name, Request};
 
 impl Run {
     /// Sends a request to nodes, or starts an operation on this host.
@@ -29,6 +29,7 @@ impl Run {
                 values.insert("region".to_owned(), Value::from(&*region));
             }
         }
+        self.set_batch_values(&taken.batch);
         let (plain, masked) =
             (request.expand(&self.values), request.expand(&self.shown).masked(&self.mask));
         let asking = Asking::new(
@@ -38,12 +39,13 @@ impl Run {
                 purpose,
                 attempt: 1,
                 nodes: taken.nodes.clone(),
+                on_behalf_of: Vec::new(),
                 plain: (plain != masked).then(|| Box::new(plain)),
                 request: masked,
                 timeout: self.timeout(&taken.step, request),
                 resumed: false,
             },
-            taken.step.clone(),
+            taken,
             self.now,
         );
         if request.is_for_nodes() {
@@ -92,13 +94,16 @@ impl Run {
     /// A node that a step has touched may be down because of that step. If it did not count as failed,
     /// that step would spread to the whole fleet.
     fn may_miss(&self, node: &str) -> bool {
-        let Some(Active::Asking(asking)) = &self.active else { return false };
-        let is_in_rollout = self.stack.iter().any(|frame| matches!(frame, Frame::Rolling(_)));
-        let is_in_batch = asking.step.on.is_none()
-            && matches!(self.stack.last(), Some(Frame::List(list)) if list.is_batch);
+        let Some(asking) = self.asking() else { return false };
         // The other nodes that a rollout asks protect its batches, as a load balancer or a probe does.
-        let is_needed = is_in_rollout && !is_in_batch;
+        let is_needed = self.is_in_rollout() && !self.is_on_batch(asking);
         !(is_needed || self.touched.contains_key(node) || asking.may_have_been_sent())
+    }
+
+    /// Returns true if a request's step takes its nodes from a batch, and not from a set of its own.
+    pub(super) fn is_on_batch(&self, asking: &Asking) -> bool {
+        asking.step.on.is_none()
+            && matches!(self.stack.last(), Some(Frame::List(list)) if list.is_batch)
     }
 
     /// Updates the current request after an event.
@@ -108,95 +113,106 @@ impl Run {
         let id = AskId(self.last_id + 1);
         match asking.advance(self.now, id, may_retry) {
             Next::Open => self.active = Some(Active::Asking(Box::new(asking))),
-            Next::Again(asked) => {
+            Next::Again => {
+                let asked = asking.asked();
                 self.last_id += 1;
                 self.board.ask(&asked.nodes);
                 out.push(Action::Ask(asked));
                 self.active = Some(Active::Asking(Box::new(asking)));
             }
-            Next::Done => self.conclude(asking, out),
+            Next::Done => self.conclude(&asking, out),
         }
     }
 
     /// Records the result of a request, and decides whether its list of steps continues.
-    fn conclude(&mut self, asking: Asking, out: &mut Vec<Action>) {
-        let Asking { step, purpose, path, mut good, unchanged, bad, disabled, unknown, .. } =
-            asking;
-        let (total, request, missed) = (asking.total, asking.request, asking.missed);
+    fn conclude(&mut self, asking: &Asking, out: &mut Vec<Action>) {
+        let Asking { step, purpose, path, bad, unknown, missed, .. } = asking;
         if !missed.is_empty() {
-            out.push(Action::Tell(News::missed(&path, &missed)));
+            out.push(Action::Tell(News::missed(path, missed)));
         }
-        if missed.len() == total {
-            return self.conclude_without_nodes(&step, &path);
+        if missed.len() == asking.total {
+            // The steps of other sets may depend on this one, as a deployment does on a migration.
+            let is_needed = self.setup.fleet.sets.len() > 1 && !self.is_on_batch(asking);
+            return self.fail_list(is_needed.then(|| format!("{path}: all its nodes are offline")));
         }
         out.push(Action::Tell(News::StepEnded {
             step: path.clone(),
-            purpose,
-            good: good.len(),
+            purpose: *purpose,
+            good: asking.good.len(),
             unknown: unknown.clone(),
             failed: bad.clone(),
         }));
-        let on_nodes = request.is_for_nodes();
-        for (node, why) in bad.iter().filter(|(node, _)| &***node != HERE) {
-            self.board.fail(node, why);
-            self.failed.entry(node.clone()).or_insert_with(|| format!("{path}: {why}"));
-        }
-        if purpose == Purpose::Do {
-            let name = Name::from(path.as_str());
-            let asked = good.iter().chain(bad.keys()).chain(&unknown);
-            let asked = asked.filter(|node| &***node != HERE);
-            self.touched.extend(asked.map(|node| (node.clone(), name.clone())));
-            for node in unknown.iter().filter(|node| &***node != HERE) {
-                self.unknown.entry(node.clone()).or_default().push(path.clone());
-            }
-        }
-        let taken = |nodes| Taken { step: step.clone(), path: path.clone(), nodes };
-        let reason = failure(&path, &bad, total);
+        let failed = failed_nodes(asking);
+        self.fail_nodes(&failed, path);
         if step.undo.is_some() && !unknown.is_empty() {
-            let what = if purpose == Purpose::Do { "executed" } else { "undone" };
-            self.left.push((taken(unknown), format!("not known whether it was {what}")));
+            let what = if *purpose == Purpose::Do { "executed" } else { "undone" };
+            let why = format!("not known whether it was {what}");
+            self.left.push((asking.taken(unknown.clone()), why));
         }
         match purpose {
-            Purpose::Do => {
-                let own = step.on.is_some() || !on_nodes;
-                let failure = match self.rollout_around().filter(|_| !own) {
-                    Some(rolling) => {
-                        let failure =
-                            rolling.count(bad.keys().filter(|it| !disabled.contains(*it)));
-                        self.has_passed_over_disabled_nodes |= !disabled.is_empty();
-                        failure
-                    }
-                    None => (bad.len() > step.allow_failed.of(total)).then_some(reason),
-                };
-                let Some(Frame::List(list)) = self.stack.last_mut() else { return };
-                good.retain(|node| !unchanged.contains(node));
-                if step.undo.is_some() && !good.is_empty() {
-                    list.done.push(taken(good));
-                }
-                list.fail(failure);
-            }
+            Purpose::Do => self.conclude_step(asking),
+            Purpose::Undo if bad.is_empty() => {}
             Purpose::Undo => {
-                if bad.is_empty() {
-                    return;
-                }
-                let nodes = bad.keys().cloned().collect();
-                self.left.push((taken(nodes), reason));
-                let failure = self.rollout_around().and_then(|rolling| rolling.count(bad.keys()));
-                if let Some(Frame::List(list)) = self.stack.last_mut() {
-                    list.fail(failure);
-                }
+                let reason = failure(path, bad, asking.total);
+                self.left.push((asking.taken(bad.keys().cloned().collect()), reason));
+                // This host counts as one node, unless it has acted for some.
+                let counted = if failed.is_empty() { bad } else { &failed };
+                let failure = self.rollout_around().and_then(|it| it.count(counted.keys()));
+                self.fail_list(failure);
             }
         }
     }
 
-    /// Ends a step that has missed all its nodes. It fails if there are other node sets, because their
-    /// steps may depend on this one, as a deployment does on a migration.
-    fn conclude_without_nodes(&mut self, step: &Step, path: &str) {
-        let has_other_sets = self.setup.fleet.sets.len() > 1;
-        let Some(Frame::List(list)) = self.stack.last_mut() else { return };
-        if has_other_sets && !(list.is_batch && step.on.is_none()) {
-            list.fail(Some(format!("{path}: all its nodes are offline")));
+    /// Does the part of [`Self::conclude`] that does not apply to an undo.
+    fn conclude_step(&mut self, asking: &Asking) {
+        let Asking { step, path, good, unchanged, bad, disabled, unknown, total, .. } = asking;
+        self.touch_nodes(asking);
+        let is_in_doubt = |node: &&Name| &***node != HERE && !unknown.is_empty();
+        for node in unknown.iter().chain(asking.on_behalf_of()).filter(is_in_doubt) {
+            self.unknown.entry(node.clone()).or_default().push(path.clone());
         }
+        let own = step.on.is_some() || !asking.request.is_for_nodes();
+        let failure = match self.rollout_around().filter(|_| !own) {
+            Some(rolling) => {
+                let failure = rolling.count(bad.keys().filter(|it| !disabled.contains(*it)));
+                self.has_passed_over_disabled_nodes |= !disabled.is_empty();
+                failure
+            }
+            None => (bad.len() > step.allow_failed.of(*total)).then(|| failure(path, bad, *total)),
+        };
+        let Some(Frame::List(list)) = self.stack.last_mut() else { return };
+        let changed: Vec<_> = good.iter().filter(|it| !unchanged.contains(*it)).cloned().collect();
+        if step.undo.is_some() && !changed.is_empty() {
+            list.done.push(asking.taken(changed));
+        }
+        list.fail(failure);
+    }
+
+    /// Notes the nodes that a step may have changed: those that it has asked, and those whose names it
+    /// has passed to this host or to another node set.
+    fn touch_nodes(&mut self, asking: &Asking) {
+        let asked = || asking.good.iter().chain(asking.bad.keys()).chain(&asking.unknown);
+        let was_sent = asked().next().is_some();
+        let named = asking.batch.nodes.iter().filter(|it| was_sent && !asking.missed.contains(*it));
+        let step = Name::from(asking.path.as_str());
+        let nodes = asked().chain(named).filter(|node| &***node != HERE);
+        self.touched.extend(nodes.map(|node| (node.clone(), step.clone())));
+    }
+
+    /// Removes nodes from the run, because they have failed a step.
+    pub(super) fn fail_nodes(&mut self, failed: &BTreeMap<Name, String>, path: &str) {
+        for (node, why) in failed {
+            self.board.fail(node, why);
+            self.failed.entry(node.clone()).or_insert_with(|| format!("{path}: {why}"));
+        }
+    }
+}
+
+/// Returns the nodes that have failed a request, or for which this host has failed it, with the reasons.
+fn failed_nodes(asking: &Asking) -> BTreeMap<Name, String> {
+    match asking.bad.get(HERE) {
+        Some(why) => asking.on_behalf_of().iter().map(|node| (node.clone(), why.clone())).collect(),
+        None => asking.bad.clone(),
     }
 }
 

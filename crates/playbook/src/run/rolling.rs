@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::{
     Action, Active, Frame, News, Run, SharedStep,
+    batch::Batch,
     list::{List, Taken},
 };
 use crate::{Confirm, Fleet, Name, Rollout, Steps, Wave, Work, waves::remaining_waves};
@@ -20,6 +21,8 @@ pub(super) struct Rolling {
     wave: usize,
     next: Next,
     batches: Vec<Vec<Name>>,
+    /// The latest batch that has begun.
+    pub(super) batch: Batch,
     /// The number of nodes at the start of the current wave.
     size: usize,
     /// The nodes of the current wave that failed.
@@ -61,6 +64,7 @@ impl Rolling {
             wave: 0,
             next: Next::Wave,
             batches: Vec::new(),
+            batch: Batch::default(),
             size: 0,
             failed: BTreeSet::new(),
             failure: None,
@@ -80,6 +84,17 @@ impl Rolling {
             let path = &self.path;
             format!("{path}: {failed} of {size} nodes failed in {place} (allowed: {allowed})")
         })
+    }
+
+    /// Returns the nodes whose batches have not begun.
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &Name> {
+        let (batch, wave) = match self.next {
+            Next::Wave => (self.batches.len(), self.wave),
+            Next::Pause(next) | Next::Batch(next) => (next, self.wave + 1),
+            Next::Settle | Next::Check(_) | Next::Confirm => (self.batches.len(), self.wave + 1),
+        };
+        let later = self.waves.iter().skip(wave).flat_map(|wave| &wave.nodes);
+        self.batches.iter().skip(batch).flatten().chain(later)
     }
 
     /// Describes what the current wave changes.
@@ -138,10 +153,8 @@ impl Run {
         }
         let over = rolling.wave >= rolling.waves.len();
         if over || rolling.failure.is_some() {
-            if let Some(Frame::List(list)) = self.stack.last_mut() {
-                list.fail(rolling.failure);
-            }
-            return;
+            self.cut_short.extend(rolling.waiting().cloned());
+            return self.fail_list(rolling.failure);
         }
         match rolling.next {
             Next::Wave => self.begin_wave(&mut rolling, out),
@@ -158,6 +171,9 @@ impl Run {
                 Some(nodes) => {
                     rolling.next = Next::Pause(number + 1);
                     let nodes = self.alive(nodes);
+                    let started = self.clock.unwrap_or_default();
+                    rolling.batch = Batch { nodes: nodes.clone(), started };
+                    self.set_batch_values(&rolling.batch);
                     let mut list = List::inside(rolling.steps.clone(), &rolling.path, nodes);
                     list.is_batch = true;
                     self.stack.push(Frame::Rolling(rolling));
@@ -192,7 +208,7 @@ impl Run {
 
     /// Starts a rollout for the nodes that have not failed, and reports the waves without any.
     pub(super) fn roll_out(&mut self, taken: Taken, rollout: &Rollout, out: &mut Vec<Action>) {
-        let Taken { step, path, nodes } = taken;
+        let Taken { step, path, nodes, .. } = taken;
         let fleet = &self.setup.fleet;
         let waves = remaining_waves(rollout, fleet, &nodes);
         let gone = waves.iter().filter(|wave| self.alive(&wave.nodes).is_empty());

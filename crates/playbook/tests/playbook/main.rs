@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
 mod absent;
+mod batch;
 mod crash;
 mod examples;
 mod machine;

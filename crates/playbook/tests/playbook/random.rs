@@ -192,7 +192,7 @@ fn simulate(case: &Case) -> Result<(usize, usize), TestCaseError> {
             Record::Event { event: Event::Answered { ask, node, answer }, .. } => {
                 observer.answered(*ask, node, answer.status);
             }
-            Record::Event { .. } | Record::Started { .. } => {}
+            Record::Event { .. } | Record::Clock(_) | Record::Started { .. } => {}
         }
     }
     Ok((observer.completed.len(), observer.ended(&simulated.outcome)?))

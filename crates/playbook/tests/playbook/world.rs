@@ -11,6 +11,9 @@ use antiphon_playbook::{
 };
 use serde_json::{Value, json};
 
+/// The start of each run, in seconds since 1970.
+pub(crate) const EPOCH: u64 = 1_800_000_000;
+
 /// The result of a request on a node.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Fate {
@@ -125,6 +128,11 @@ impl<F: FnMut(&Seen) -> Fate> World<F> {
             });
             self.operation()?;
             let event = run.without_secrets(event);
+            let seconds = EPOCH + self.now.as_secs();
+            if run.needs_clock(seconds) {
+                self.write(&Record::Clock(seconds));
+                run.set_clock(seconds);
+            }
             self.write(&Record::Event { at: self.now, event: event.clone() });
             self.operation()?;
             for action in run.handle(event, self.now) {
@@ -178,6 +186,16 @@ impl<F: FnMut(&Seen) -> Fate> World<F> {
             queue.push_back(Event::Answered { ask: asked.id, node: node.clone(), answer });
         }
         Ok(())
+    }
+
+    /// Returns the requests of a step or its undo, as users see them.
+    pub(crate) fn requests(&self, step: &str) -> Vec<String> {
+        let records = journal::read(&self.journal).unwrap().into_iter();
+        let request = |record| {
+            let Record::Asked(asked) = record else { return None };
+            (asked.step == step).then(|| asked.request.to_string())
+        };
+        records.filter_map(request).collect()
     }
 
     /// Returns the run as its journal describes it.

@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use antiphon_errors::Exit;
 use antiphon_output::document::sorted;
 use antiphon_playbook::{
-    Group, Name, Rollout, Step, Steps, Values, Wave, Work, check_regions_have_waves, place,
-    remaining_waves, waves,
+    BATCH_NODES, BATCH_STARTED, Group, Name, Rollout, Step, Steps, Values, Wave, Work,
+    check_regions_have_waves, place, remaining_waves, waves,
 };
 use clap::Args;
 use schemars::JsonSchema;
@@ -336,7 +336,7 @@ impl Outline<'_> {
     /// Returns the values, with placeholders for names whose values are known only during a run.
     fn open_values(&self) -> Values {
         let mut values = self.values.clone();
-        for name in ["region", "failed", "error"] {
+        for name in ["region", "failed", "error", BATCH_NODES, BATCH_STARTED] {
             values.insert(name.to_owned(), format!("${{{name}}}").into());
         }
         values

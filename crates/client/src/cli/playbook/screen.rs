@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use super::picture::{columns, draw};
 use crate::cli::FormatArgs;
 use crate::console::Console;
-use crate::playbook::{Begun, News, Question, Run, Watcher, told};
+use crate::playbook::{Begun, News, Question, Run, Watcher, told, unfinished_nodes};
 use crate::text::{clean, message_line};
 
 /// The interval at which the elapsed time is redrawn while nothing happens.
@@ -30,12 +30,22 @@ pub(super) struct Screen {
     format: FormatArgs,
     /// True if the user wants no questions.
     yes: bool,
+    /// The lines that follow the unfinished work after a stop request, until they are printed.
+    after_stop: Option<String>,
 }
 
 impl Screen {
     pub(super) fn new(yes: bool, format: FormatArgs, console: &Console) -> Self {
         let draws = console.progress && !format.is_document();
-        Self { draws, picture: None, run: String::new(), begun_ms: 0, format, yes }
+        Self {
+            draws,
+            picture: None,
+            run: String::new(),
+            begun_ms: 0,
+            format,
+            yes,
+            after_stop: None,
+        }
     }
 
     pub(super) fn format(&self) -> FormatArgs {
@@ -74,6 +84,22 @@ impl Screen {
         }
     }
 
+    /// Names the work that would stay behind if the process were killed now. A CI runner does so a few seconds
+    /// after its first signal, and keeps only the log.
+    fn list_unfinished(&self, run: &Run) {
+        for (step, nodes) in run.pending_undos() {
+            self.line(&format!("Not undone yet: {step} on {}", unfinished_nodes(&nodes)));
+        }
+        let midway = run.midway();
+        for (step, nodes) in &midway.healthy {
+            let nodes = unfinished_nodes(nodes);
+            self.line(&format!("In the middle of their steps, at {step}: {nodes}"));
+        }
+        if !midway.failed.is_empty() {
+            self.line(&format!("Failed: {}", unfinished_nodes(&midway.failed)));
+        }
+    }
+
     /// Creates the picture: the regions, and below them the elapsed time of the run.
     fn new_picture(&self) -> ProgressBar {
         let time = |state: &ProgressState, out: &mut dyn std::fmt::Write| {
@@ -93,7 +119,18 @@ impl Watcher for Screen {
         self.line(&format!("{}  {}", clock(at), told(news)));
     }
 
+    fn begin_request(&mut self, at: Duration, description: &str) {
+        // The last line of the picture has the same text.
+        if !self.draws {
+            self.line(&format!("{}  {description}", clock(at)));
+        }
+    }
+
     fn show(&mut self, run: &Run) {
+        if let Some(advice) = self.after_stop.take() {
+            self.list_unfinished(run);
+            self.line(&advice);
+        }
         if !self.draws {
             return;
         }
@@ -115,8 +152,11 @@ impl Watcher for Screen {
         let run = &self.run;
         self.line(&format!(
             "{reason}; waiting for the current step.\n\
-             Then the undo of each completed step runs. Tasks that run on nodes continue.\n\
-             Another Ctrl-C exits immediately. After that:\n  \
+             Then the undo of each completed step runs. Tasks that run on nodes continue."
+        ));
+        // The driver shows the run as soon as it has handled the request.
+        self.after_stop = Some(format!(
+            "Another Ctrl-C exits immediately. After that:\n  \
                antiphon playbook undo {run}    runs the undo of each completed step\n  \
                antiphon playbook resume {run}  continues the run"
         ));

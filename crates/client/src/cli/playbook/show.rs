@@ -18,7 +18,8 @@ use crate::cli::{CommandError, FormatArgs};
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::playbook::{
-    Folder, FullReport, Outcome, Report, State, Store, Verdict as Ended, page, some_nodes,
+    Folder, FullReport, Outcome, Report, State, Store, Verdict as Ended, full_page, some_nodes,
+    unfinished_nodes,
 };
 
 /// The maximum number of failed nodes to name in a summary. `-o json` contains all.
@@ -123,7 +124,7 @@ impl ShowRunArgs {
         let playbook = stored_playbook(&folder)?;
         let full = full_report(&folder, &begun, &playbook)?;
         if let Some(path) = &self.html {
-            let written = std::fs::write(path, page(&full.report));
+            let written = std::fs::write(path, full_page(&full.report, &full.midway));
             written.map_err(CommandError::Output)?;
             console.say(&format!("written to {}", path.display()));
             return Ok(Verdict::Good);
@@ -189,6 +190,7 @@ fn summary(text: &mut String, full: &FullReport) {
     for missing in &report.missing_regions {
         writeln!(text, "  {}", missing.sentence()).ok();
     }
+    midway(text, full);
     for left in &report.left {
         let nodes = some_nodes(left.nodes.iter().map(|node| &**node), NAMED);
         writeln!(text, "  not undone: {} on {nodes}: {}", left.step, left.why).ok();
@@ -221,6 +223,26 @@ fn summary(text: &mut String, full: &FullReport) {
                 writeln!(text, "  {line}").ok();
             }
         }
+    }
+}
+
+/// Names the nodes that a run has left in the middle of its steps, for example drained.
+fn midway(text: &mut String, FullReport { report, midway, .. }: &FullReport) {
+    let healthy = match report.state {
+        // A good run has only failed ones, which the summary has named.
+        State::Good | State::Running => return,
+        State::Interrupted => "not failed, at",
+        State::Failed | State::Nobody => "healthy, after",
+    };
+    if midway.is_empty() || report.changed_no_node() {
+        return;
+    }
+    writeln!(text, "  left in the middle of their steps:").ok();
+    for (step, nodes) in &midway.healthy {
+        writeln!(text, "    {healthy} {step}: {}", unfinished_nodes(nodes)).ok();
+    }
+    if !midway.failed.is_empty() {
+        writeln!(text, "    failed: {}", unfinished_nodes(&midway.failed)).ok();
     }
 }
 

@@ -258,8 +258,8 @@ fn row(seed: u64, simulated: &Simulated, fleet: &Fleet) -> Row {
         News::StepSkipped { .. } | News::StepEnded { .. } | News::Pause { .. } => None,
     });
     let is_for_nodes = |record: &Record| match record {
-        Record::Asked(asked) => asked.request.is_for_nodes(),
-        Record::Event { .. } | Record::Started { .. } => false,
+        Record::Asked(asked) => asked.request.is_for_nodes() || !asked.on_behalf_of.is_empty(),
+        Record::Event { .. } | Record::Clock(_) | Record::Started { .. } => false,
     };
     Row {
         seed,

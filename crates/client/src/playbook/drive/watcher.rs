@@ -15,6 +15,8 @@ const NAMED: usize = 20;
 pub trait Watcher {
     /// Reports an event, with the time since the start of the run.
     fn tell(&mut self, at: Duration, news: &News);
+    /// Reports that a request for a small batch, or a further attempt, is about to be sent.
+    fn begin_request(&mut self, _at: Duration, _description: &str) {}
     /// Shows the current state of the run.
     fn show(&mut self, run: &Run);
     /// Reports a stop request. The current step may still receive answers.

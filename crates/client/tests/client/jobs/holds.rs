@@ -1,5 +1,7 @@
 //! A playbook that has failed holds its job, and a later run serves the nodes that are left.
 
+mod draining;
+
 use std::fs;
 
 use serde_json::json;

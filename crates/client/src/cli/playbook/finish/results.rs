@@ -103,6 +103,10 @@ impl<'a> Results<'a> {
 
     pub(super) fn of_node(&self, node: &str) -> NodeResult {
         let Some(asked) = self.asked.get(node) else {
+            // A node with an unsafe name fails before its step.
+            if let Some(reason) = self.report.failed.get(node) {
+                return NodeResult { state: State::Failed, message: reason.clone() };
+            }
             if self.skipped.contains(node) {
                 return State::Missed.into();
             }
@@ -150,7 +154,8 @@ impl<'a> Results<'a> {
                 self.report.failed.contains_key(node)
             }
         };
-        let nodes = self.asked.keys().filter(|node| **node != HERE && has_failed(node));
+        let nodes = self.asked.keys().copied().chain(self.report.failed.keys().map(|node| &**node));
+        let nodes = nodes.filter(|node| *node != HERE && has_failed(node));
         Some(nodes.filter_map(|node| node.parse().ok()).collect())
     }
 
@@ -182,10 +187,10 @@ fn complete<'a>(playbook: &Playbook, report: &'a Report) -> BTreeSet<&'a str> {
     answers.filter(|(_, answer)| answer.status == Some(0)).map(|(node, _)| &**node).collect()
 }
 
-/// Returns the last step that asks nodes, with its outer steps, as reports name it.
+/// Returns the last step that concerns nodes, with its outer steps, as reports name it.
 fn last_step_for_nodes(steps: &Steps) -> Option<String> {
     steps.iter().rev().find_map(|step| match &step.work {
-        Work::Request(request) => request.is_for_nodes().then(|| step.name.clone()),
+        Work::Request(_) => step.concerns_nodes().then(|| step.name.clone()),
         Work::Steps { steps, .. } => {
             Some(format!("{} / {}", step.name, last_step_for_nodes(steps)?))
         }
@@ -193,7 +198,7 @@ fn last_step_for_nodes(steps: &Steps) -> Option<String> {
     })
 }
 
-/// Returns the last step that asks nodes in the list that has a step. Both are named as in reports.
+/// Returns the last step that concerns nodes in the list that has a step. Both are named as in reports.
 fn last_step_beside(steps: &Steps, wanted: &str) -> Option<String> {
     if steps.iter().any(|step| step.name == wanted) {
         return last_step_for_nodes(steps);

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::{Site, Us, assert_ends};
+use crate::jobs::{Site, Us, assert_ends};
 use crate::machines::{self, changes};
 use crate::support::ok;
 
@@ -72,7 +72,8 @@ fn shell_node(identity: &str, body: &Value) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn undo_inherits_follow_unless_it_has_its_own() {
     for (key, code, commands) in [("", 2, [2, 0]), (", follow: false", 0, [2, 2])] {
-        let (site, _) = Site::with_us(Us::Disconnected(0), &[("a", shell_node), ("b", shell_node)]).await;
+        let (site, _) =
+            Site::with_us(Us::Disconnected(0), &[("a", shell_node), ("b", shell_node)]).await;
         let undo = format!("{{action: shell.run, inputs: {{command: exit 1}}{key}}}");
         let drain = format!(
             "{{name: drain, action: shell.run, inputs: {{command: exit 0}}, follow: true, undo: {undo}}}"

@@ -1,0 +1,144 @@
+//! Describes the work that a run has begun and not finished, for the user who must clean up after it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::{
+    Active, Frame, HERE, Phase, Purpose, Run, SharedStep,
+    asking::Asking,
+    event::{NAMED_MAX, names_or_number},
+    list::List,
+};
+use crate::{Name, Work};
+
+/// The nodes that have got some of their steps, but have not passed all.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Midway {
+    /// The nodes that have not failed, by the last step that they got.
+    pub healthy: BTreeMap<Name, Vec<Name>>,
+    /// The nodes that have failed.
+    pub failed: Vec<Name>,
+}
+
+impl Midway {
+    /// Returns true if there are no such nodes.
+    pub fn is_empty(&self) -> bool {
+        self.healthy.is_empty() && self.failed.is_empty()
+    }
+}
+
+impl Run {
+    /// Returns the nodes that would be left in the middle of their steps if the run ended now.
+    pub fn midway(&self) -> Midway {
+        let mut unfinished = self.cut_short.clone();
+        let mut is_in_rollout = false;
+        for frame in &self.stack {
+            match frame {
+                Frame::List(list) => unfinished.extend(self.waiting_in(list, is_in_rollout)),
+                Frame::Rolling(rolling) => {
+                    is_in_rollout = true;
+                    unfinished.extend(rolling.waiting().cloned());
+                }
+            }
+        }
+        let last_step = |node: Name| self.touched.get(&node).map(|step| (node, step.clone()));
+        let mut steps: BTreeMap<_, _> = unfinished.into_iter().filter_map(last_step).collect();
+        if let Some(asking) = self.asking().filter(|asking| asking.purpose == Purpose::Do) {
+            let step = Name::from(asking.path.as_str());
+            steps.extend(asking.concerned().map(|node| (node.clone(), step.clone())));
+        }
+        let failed = self.failed.keys().filter(|node| self.touched.contains_key(*node));
+        let mut midway = Midway { failed: failed.cloned().collect(), ..Midway::default() };
+        for (node, step) in steps {
+            if &*node != HERE && !self.failed.contains_key(&node) && !self.missed.contains(&node) {
+                midway.healthy.entry(step).or_default().push(node);
+            }
+        }
+        midway
+    }
+
+    /// Returns the steps whose undo has not completed yet, in the order of these undos, each with its nodes.
+    pub fn pending_undos(&self) -> Vec<(String, Vec<Name>)> {
+        let current = self.asking().filter(|asking| asking.step.undo.is_some());
+        let current = current.map(|asking| {
+            let nodes: BTreeSet<_> = asking.concerned().cloned().collect();
+            (asking.path.clone(), nodes.into_iter().collect())
+        });
+        let completed = self.stack.iter().rev().flat_map(|frame| match frame {
+            Frame::List(list) => list.done.iter().rev(),
+            Frame::Rolling(_) => [].iter().rev(),
+        });
+        let completed = completed.chain(self.left.iter().map(|(taken, _)| taken));
+        current.into_iter().chain(completed.map(|it| (it.path.clone(), it.concerned()))).collect()
+    }
+
+    /// Describes the current request with its nodes, as in `web07: back (attempt 6 of 60)`. Returns `None`
+    /// for a first attempt, unless it belongs to a small batch.
+    pub fn activity(&self) -> Option<String> {
+        let asking = self.asking()?;
+        let batch = self.current_batch().map(|batch| self.alive(&batch.nodes));
+        let is_small = batch.as_ref().is_some_and(|nodes| nodes.len() <= NAMED_MAX);
+        if !is_small && !asking.is_retry() {
+            return None;
+        }
+        let nodes =
+            if asking.request.is_for_nodes() && (self.is_on_batch(asking) || batch.is_none()) {
+                asking.unfinished().cloned().collect()
+            } else if asking.batch.nodes.is_empty() {
+                batch.unwrap_or_default()
+            } else {
+                asking.batch.nodes.clone()
+            };
+        let step = asking.describe(&asking.step.name);
+        Some(if nodes.is_empty() {
+            step
+        } else {
+            format!("{}: {step}", names_or_number(nodes.iter()))
+        })
+    }
+
+    /// Returns the nodes for which a list has further steps.
+    pub(super) fn waiting_in(&self, list: &List, is_in_rollout: bool) -> BTreeSet<Name> {
+        let mut nodes = BTreeSet::new();
+        let inputs = self.setup.for_conditions(&self.playbook);
+        let is_due =
+            |step: &SharedStep| step.when.iter().all(|it| self.unmet(it, &inputs).is_none());
+        if list.is_batch {
+            // Any step of a rollout serves its batch, even one that runs on this host or a load balancer.
+            let is_work = |step: &SharedStep| !matches!(step.work, Work::Wait(_));
+            if list.remaining().iter().any(|step| is_due(step) && is_work(step)) {
+                nodes.extend(list.nodes.iter().cloned());
+            }
+        } else if !is_in_rollout && self.phase == Phase::Main {
+            self.add_nodes_of(list.remaining(), &list.nodes, &is_due, &mut nodes);
+        }
+        nodes
+    }
+
+    /// Adds the nodes that steps would concern. `around` are those of the enclosing step.
+    fn add_nodes_of(
+        &self,
+        steps: &[SharedStep],
+        around: &[Name],
+        is_due: &dyn Fn(&SharedStep) -> bool,
+        nodes: &mut BTreeSet<Name>,
+    ) {
+        for step in steps.iter().filter(|step| is_due(step)) {
+            let own = step.on.as_ref().map_or(around, |set| self.setup.fleet.set(set));
+            if let Work::Steps { steps, .. } = &step.work {
+                self.add_nodes_of(steps, own, is_due, nodes);
+            } else if step.concerns_nodes() {
+                nodes.extend(own.iter().cloned());
+            }
+        }
+    }
+
+    pub(super) fn asking(&self) -> Option<&Asking> {
+        match &self.active {
+            Some(Active::Asking(asking)) => Some(asking),
+            Some(Active::Pause { .. } | Active::Confirm { .. }) | None => None,
+        }
+    }
+}
