@@ -1,10 +1,13 @@
 //! Finds the end of what a command has printed. Pure.
 //!
 //! The agent's `status` returns an output from an offset onwards, and does not report its length. If that is
-//! too much, Choria's node loses the reply, and Antiphon's returns only the beginning. Choria's also fails if
-//! the text is not UTF-8. All three show that the offset is *too early*, while an empty text shows that it is
-//! beyond the end. So the search first tries offset 0, which nearly always works, and then halves the range
-//! between the two kinds of offset. For 3 MB, that takes about a dozen polls.
+//! too much, Choria's node loses the reply, and it fails if the text is not UTF-8. Both show that the offset is
+//! *too early*, while an empty text shows that it is beyond the end. So the search first tries offset 0, which
+//! nearly always works, and then halves the range between the two kinds of offset. For 3 MB, that takes about a
+//! dozen polls.
+//!
+//! Antiphon's node instead returns as much as fits into a message, without a note. So a long text counts as the
+//! end only if another poll finds nothing after it.
 
 use serde_json::{Map, Value};
 
@@ -15,12 +18,10 @@ use crate::rollout::result::NOTE;
 pub(in crate::rollout) const BEYOND_THE_END: u64 = 1 << 40;
 /// The length of the longest output whose end is found.
 const LENGTH_MAX: u64 = 1 << 30;
-/// The length from which a text may have been cut by Antiphon's node, which returns 512 KiB.
-const MAY_BE_CUT: usize = 500_000;
 /// Limit on the bytes that are kept from the end of each output.
 const KEPT_MAX: usize = 64 << 10;
-/// The length of an end that needs no further search.
-const ENOUGH: usize = 4 << 10;
+/// The length from which a text is long: it may have been cut, and is otherwise enough of the end.
+const LONG: usize = 4 << 10;
 /// The number of lost replies after which the search ends, because the node may be gone.
 const LOSSES_MAX: u8 = 8;
 
@@ -43,6 +44,8 @@ struct EndSearch {
     high: u64,
     /// The output from `high` onwards.
     end: String,
+    /// The long text from `low` onwards, while the next poll checks whether it is the end.
+    unchecked: Option<String>,
 }
 
 impl OutputSearch {
@@ -82,24 +85,37 @@ impl OutputSearch {
             }
             outputs.insert(name.to_owned(), kept.into());
         }
-        outputs.insert(NOTE.to_owned(), notes.join("; ").into());
+        if !notes.is_empty() {
+            outputs.insert(NOTE.to_owned(), notes.join("; ").into());
+        }
         outputs
     }
 }
 
 impl EndSearch {
     fn new() -> Self {
-        Self { next: Some(0), low: 0, high: LENGTH_MAX, end: String::new() }
+        Self { next: Some(0), low: 0, high: LENGTH_MAX, end: String::new(), unchecked: None }
     }
 
     /// Handles the text from the next offset onwards, or the failure to get it.
     fn advance(&mut self, text: Option<&str>) {
         let Some(offset) = self.next else { return };
-        match text.filter(|text| text.len() < MAY_BE_CUT) {
-            Some(text) => (self.high, self.end) = (offset, text.to_owned()),
-            None => self.low = offset,
+        match (text, self.unchecked.take()) {
+            (Some(""), Some(long)) => (self.high, self.end) = (self.low, long),
+            (Some(text), _) if text.len() < LONG => {
+                (self.high, self.end) = (offset, text.to_owned())
+            }
+            (Some(long), None) => {
+                // A replacement character has three bytes, and may stand for only one.
+                let length = long.len() - 2 * long.matches(char::REPLACEMENT_CHARACTER).count();
+                (self.low, self.unchecked) = (offset, Some(long.to_owned()));
+                self.next = Some(offset + length as u64);
+                return;
+            }
+            (Some(_), Some(_)) | (None, None) => self.low = offset,
+            (None, Some(_)) => {}
         }
-        let is_over = self.end.len() >= ENOUGH || self.high <= self.low + 1;
+        let is_over = self.end.len() >= LONG || self.high <= self.low + 1;
         self.next = (!is_over).then(|| self.low.midpoint(self.high));
     }
 

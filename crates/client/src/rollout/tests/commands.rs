@@ -158,7 +158,8 @@ fn fetch_output(stdout: &[u8], kind: &str) -> (WorkResult, usize) {
         let text = match (kind, std::str::from_utf8(rest)) {
             ("choria", Err(_)) => return Some(reply(node, 1, "Cannot decode output", &json!({}))),
             ("choria", Ok(_)) if rest.len() > 700_000 => return None,
-            _ => String::from_utf8_lossy(&rest[..rest.len().min(512 << 10)]),
+            ("choria", Ok(text)) => text.into(),
+            _ => String::from_utf8_lossy(&rest[..rest.len().min(260_000)]),
         };
         Some(reply(
             node,
@@ -190,12 +191,19 @@ fn end_of_large_or_undecodable_output_is_found() {
                 (ResultKind::Failed, "exit code 100")
             );
             assert!(
-                polls <= 35
+                polls <= 40
                     && (beginning.len() < 100
                         || result.note() == "only the end of stdout was fetched")
             );
         }
     }
+}
+
+#[test]
+fn long_output_within_the_limit_is_whole() {
+    let printed = "unpacking\n".repeat(5000);
+    let (result, polls) = fetch_output(printed.as_bytes(), "antiphon");
+    assert_eq!((result.outputs["stdout"].as_str(), result.note(), polls), (Some(&*printed), "", 4));
 }
 
 #[test]
