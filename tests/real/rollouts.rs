@@ -191,7 +191,8 @@ async fn command_of_four_minutes_succeeds() {
 async fn hundred_nodes_of_which_three_stop_and_one_reboots_each_run_once() {
     const REBOOTING: &str = "n1.eu.example.net";
     const STOPPING: [&str; 3] = ["n30.eu.example.net", "n31.us.example.net", "n9.us.example.net"];
-    const LINE: &str = "req puppet runonce --wait --batch 10 --stop-at 0 --job deploy";
+    // The limit only sorts the nodes by name, so that those three are not among the first.
+    const LINE: &str = "req puppet runonce --wait --batch 10 --stop-at 0 --job deploy --limit 100%";
     let mut fleet = Fleet::up(50, &[&STOPPING[..], &[REBOOTING]].concat()).await;
 
     let rollout = fleet.begin(LINE);
