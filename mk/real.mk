@@ -82,6 +82,12 @@ test-puppet-rollout: program ## test: Roll out a broken change and its repair wi
 test-puppetdb: program ## test: Test `antiphon find` with a real PuppetDB, which it installs from Debian (root)
 	.ci/puppetdb && tests/puppetdb/run "$(PROGRAM)"
 
+# The first run installs Debian 13 in the cache folder (.ci/debian-13).
+test-debian-13: program ## test: Run the tests with Puppet and PuppetDB on Debian 13, which has Puppet 8 (root)
+	$(WITH_NATS) && system="$$(.ci/debian-13)" && export DEB_COMPRESS="-Zgzip -z1" \
+	  && package="$$(deploy/debian/build "$(PROGRAM)" target/deb/debian-13)" \
+	  && tests/debian-13/run "$$system" "$(PROGRAM)" "$$package"
+
 test-console: program ## test: Test the console in a headless Chromium, on a lab with failures
 	$(WITH_NATS) && CONSOLE_TOOLS="$$(.ci/console-tools)" && export CONSOLE_TOOLS \
 	  && $(CARGO_TEST) --workspace --test console $(TEST_FLAGS)

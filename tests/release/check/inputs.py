@@ -53,6 +53,7 @@ class Area(Enum):
 
     CHAOS = ("tests/chaos/*",)
     CHORIA = ("tests/choria/*",)
+    DEBIAN_13 = ("tests/debian-13/*",)
     DEPLOY = ("tests/deploy/*",)
     NETWORK = ("tests/network/*",)
     PACKAGE = ("tests/package/*",)

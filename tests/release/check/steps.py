@@ -60,6 +60,7 @@ WORKSPACE = {Area.WORKSPACE, Area.HARNESS, Area.CRATE_TESTS, Area.MANUAL}
 RUST_TESTS = WORKSPACE | {Area.CLI_TESTS, Area.CLIENT_TESTS, Area.SIM_TESTS}
 # The inputs of tests that follow the manual on test machines.
 MACHINES = {Area.PACKAGE, Area.MANUAL}
+ALL_PUPPET = MACHINES | {Area.PUPPET, Area.PUPPETDB}
 CHART = MACHINES | {Area.DEPLOY}
 RELEASE = MACHINES | {Area.RELEASE}
 
@@ -95,6 +96,7 @@ GATE = [
     # A JVM and a browser keep the cores busy, and their first runs install many packages.
     Step("test-puppetdb", Kind.NEEDS_QUIET, {Area.PUPPETDB}, (PACKAGE_PROGRAM,), packs=True),
     Step("test-puppet-rollout", Kind.NEEDS_QUIET, MACHINES | {Area.PUPPET}, FABRIC, packs=True),
+    Step("test-debian-13", Kind.NEEDS_QUIET, ALL_PUPPET | {Area.DEBIAN_13}, FABRIC, packs=True),
     Step("test-console", Kind.NEEDS_QUIET, {Area.CONSOLE, Area.HARNESS}, RUST_FABRIC, packs=True),
     Step("test-package", Kind.WAITS, MACHINES, FABRIC, packs=True),
     Step("test-puppet", Kind.WAITS, MACHINES | {Area.PUPPET}, FABRIC, packs=True),
