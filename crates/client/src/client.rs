@@ -120,6 +120,15 @@ impl Client {
         self.is_strict = true;
     }
 
+    /// Returns true if it is a fault that no gateway replies.
+    pub(crate) fn expects_gateways(&self) -> bool {
+        match self.ask_gateways {
+            AskGateways::Off => false,
+            AskGateways::Required => true,
+            AskGateways::Auto => !self.memory.entries().is_empty(),
+        }
+    }
+
     /// Returns the effort with which searches look for missed nodes.
     pub(crate) fn thoroughness(&self) -> Thoroughness {
         let has_named_job = self.job_settings.as_ref().is_some_and(|job| job.name.is_some());

@@ -25,7 +25,7 @@
 //!   Otherwise, cron would roll out a bad change a few nodes at a time.
 //!
 //! With `--from-job`, a job stores the successful nodes of another job ([`inheritance`]). It does
-//! so only once the other job can no longer send a request.
+//! so only once the other job can no longer send a request, and keeps it that way ([`successor`]).
 //!
 //! # Structure
 //!
@@ -84,7 +84,7 @@ pub(crate) use selection::{FabricMarks, Selection};
 pub(crate) use starts::{Acceptance, AcceptedRun, Start};
 pub use state::NodeCounts;
 pub(crate) use state::{Reason, State};
-pub(crate) use successor::Successor;
+pub(crate) use successor::{JobExtent, Successor};
 pub use summary::{JobSummary, OpenRegion};
 pub(crate) use undos::{NotUndone, Review};
 

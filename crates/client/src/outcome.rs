@@ -20,6 +20,7 @@ mod verdict;
 
 use antiphon_errors::Exit;
 
+pub(crate) use lines::WITHOUT_GATEWAY;
 pub(crate) use steps::{Detail, end_of_hold, steps, undos};
 pub use verdict::Verdict;
 

@@ -85,17 +85,7 @@ async fn open_after(
         (Some(name), None) => {
             Box::pin(named::open(&name.parse()?, &work, settings, session)).await?
         }
-        (None, Some(path)) => {
-            let (job, has_other_inputs) = Job::continued(path, &work, access, settings)?;
-            if let Some(name) = name_of_stored(path) {
-                warn_of_successor(&name, settings, session.console);
-            }
-            if has_other_inputs {
-                session.console
-                    .warn(&format!("{EXCEPT} {}: the job was created with different inputs; check that this is the right file", path.display()));
-            }
-            job
-        }
+        (None, Some(path)) => continue_by_file(path, &work, access, settings, session.console)?,
         (None, None) => Job::unnamed(work),
     };
     // Further nodes may reopen a finished job, and the user's lists must apply to them.
@@ -111,6 +101,35 @@ async fn open_after(
     let mut open = exceptions.add_lists_to(job)?;
     lists::require_lists(&mut open)?;
     Ok(open)
+}
+
+/// Opens the job whose file `--except` names.
+fn continue_by_file(
+    path: &Path,
+    work: &Work,
+    access: Access,
+    settings: &JobSettings,
+    console: &mut Console,
+) -> Result<Job, CommandError> {
+    let (mut job, has_other_inputs) = Job::continued(path, work, access, settings)?;
+    let name = name_of_stored(path);
+    if let (Some(name), Ok(folder)) = (&name, settings.folder()) {
+        job.seal_if_succeeded(name, folder)?;
+    }
+    // Cron may repeat this form too. A command that selects other nodes is a person's decision.
+    if job.progress().is_final() && job.is_rerun_with_same_selection() {
+        return Ok(job.into_named());
+    }
+    if let Some(name) = &name {
+        warn_of_successor(name, settings, console);
+    }
+    if has_other_inputs {
+        console.warn(&format!(
+            "{EXCEPT} {}: the job was created with different inputs; check that this is the right file",
+            path.display()
+        ));
+    }
+    Ok(job)
 }
 
 /// Warns if a later job may have reversed the one that the command continues.

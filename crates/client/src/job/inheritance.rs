@@ -51,7 +51,8 @@ impl Job {
             given.nodes.retain(|node| !stored.nodes.contains(node));
         }
         // With `--except`, the command may have further filters.
-        if self.has_earlier_runs() && !self.has_same_selection {
+        let selects_differently = self.has_earlier_runs() && !self.has_same_selection;
+        if selects_differently || self.progress.is_final() {
             return Ok(all.into_iter().collect());
         }
         if stored.is_none() || !given.nodes.is_empty() {

@@ -43,6 +43,8 @@ pub(crate) struct Progress {
     pub(crate) dismissed_regions: BTreeSet<String>,
     /// True if no gateway has answered the search that has fixed the nodes. There may be further regions.
     pub(crate) is_blind: bool,
+    /// True if a later job may have reversed this one, which therefore searches no further regions.
+    pub(crate) is_sealed: bool,
     pub(crate) hold: Option<Hold>,
     /// The time after which no silent node can begin to act.
     pub(crate) requests_expire_ms: u64,
@@ -132,6 +134,7 @@ impl Progress {
                 self.is_blind = false;
                 self.scope = Scope::Everywhere;
             }
+            Record::Sealed => self.is_sealed = true,
             Record::Held(hold) => self.hold = Some(hold.clone()),
             Record::HoldEnded => self.hold = None,
             Record::RequestsExpireMs(at) => {
@@ -192,6 +195,7 @@ impl Progress {
         records.extend(starts::records(&self.starts));
         records.extend(self.regions.to_labels().map(Record::Located));
         records.extend(self.is_blind.then_some(Record::Blind));
+        records.extend(self.is_sealed.then_some(Record::Sealed));
         if let Scope::Regions(open) = &self.scope {
             let gaps = open.iter().map(|(region, gap)| (region.clone(), Some(*gap)));
             records.push(Record::Regions(gaps.collect()));

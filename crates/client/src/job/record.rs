@@ -74,6 +74,8 @@ pub(super) enum Record {
     Blind,
     /// The job searches all regions again, after a search without a gateway.
     Reopened,
+    /// An action that may change nodes has taken the job's nodes with `--from-job`.
+    Sealed,
     Held(Hold),
     HoldEnded,
     /// The time after which nodes refuse all requests that were sent so far.
@@ -180,6 +182,7 @@ impl Record {
             | Self::RegionDismissed(_)
             | Self::Blind
             | Self::Reopened
+            | Self::Sealed
             | Self::Held(_)
             | Self::HoldEnded
             | Self::RequestsExpireMs(_)

@@ -19,6 +19,10 @@ const NAMED_WITH_MESSAGE: usize = 10;
 /// The maximum number of messages for one state. `antiphon jobs show` has all.
 const MESSAGES_SHOWN: usize = 10;
 
+/// The note for a job that has met no gateway. A list is advised only for future jobs, because this one
+/// refuses another selection.
+pub(crate) const WITHOUT_GATEWAY: &str = "note: no gateway lists the offline nodes, so the job can finish without them; to include them in future jobs, use --nodes or --dm puppetdb";
+
 /// Returns the closing lines of a command.
 pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
     let mut lines = Vec::new();
@@ -173,10 +177,7 @@ fn standing(job: &Job, ending: &Ending<'_>) -> Vec<String> {
     let (name, done) = (&summary.name, summary.done());
     let mut lines = Vec::new();
     if summary.without_gateway {
-        lines.push(
-            "note: no gateway replied, so the job may have missed whole regions; once one replies, a later run searches all regions"
-                .to_owned(),
-        );
+        lines.push(WITHOUT_GATEWAY.to_owned());
     }
     if let Some(at_ms) = job.progress().finished_ms {
         lines.extend(reminders(job));

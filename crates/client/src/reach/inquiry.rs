@@ -86,7 +86,7 @@ pub(super) async fn about(
 pub(super) fn asker(client: &Client, intent: Intent) -> Asker {
     let gateways = if client.ask_gateways == AskGateways::Off {
         Gateways::Ignored
-    } else if client.ask_gateways == AskGateways::Required || !client.memory.entries().is_empty() {
+    } else if client.expects_gateways() {
         Gateways::Expected
     } else {
         Gateways::Possible

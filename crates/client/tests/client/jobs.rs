@@ -18,6 +18,7 @@ mod piped;
 mod regions;
 mod returning;
 mod reversing;
+mod sealed;
 mod slips;
 mod slow;
 mod spared;
@@ -26,6 +27,7 @@ mod thawing;
 mod unasked;
 mod undone;
 mod waiting;
+mod without_gateway;
 
 use std::fs::{self, File};
 use std::sync::{Arc, Mutex};

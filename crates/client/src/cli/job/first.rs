@@ -18,9 +18,10 @@ use crate::console::Console;
 use crate::discovery::Wanted;
 use crate::filter::{has_conditions, matcher_for};
 use crate::job::{
-    Content, Folder, Inheritance, Job, JobError, JobName, JobSettings, Origin, Selection, State,
+    Content, Inheritance, Job, JobError, JobExtent, JobName, JobSettings, Origin, Selection, State,
     Work, stored_origin,
 };
+use crate::one_line;
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a warning. Once they are dealt with, the next run names further ones.
@@ -44,6 +45,10 @@ pub(super) struct FirstJob {
     unselected: Unselected,
     /// The nodes on which it has failed. Empty if the second job only reads, and so cannot be a reversal.
     failed: Vec<Identity>,
+    /// Its extent when it was read, if the command has to seal it.
+    unsealed: Option<JobExtent>,
+    /// The nodes that it has gained since the second job became final, which that job no longer takes.
+    too_late: Vec<Identity>,
 }
 
 impl FirstJob {
@@ -68,6 +73,8 @@ impl FirstJob {
             waiting: if has_conditions(&wanted.filter) { State::Absent } else { State::Missed },
             unselected: Unselected::new(&name, work, settings),
             failed: Vec::new(),
+            unsealed: None,
+            too_late: Vec::new(),
         };
         let Some(mut content) = content else { return Ok(Some(first)) };
         review_content(&mut content, &settings.environment);
@@ -81,6 +88,7 @@ impl FirstJob {
         first.unselected.nodes = progress.may_have_changed().filter(is_wanted).cloned().collect();
         if Work::may_change(&work.action) {
             first.failed = progress.failed_with_reply().filter(is_wanted).cloned().collect();
+            first.unsealed = (!progress.is_sealed).then(|| progress.extent());
         }
         if progress.succeeded().next().is_none() {
             first.warning(&Job::default()).iter().for_each(|line| session.console.say(line));
@@ -92,11 +100,37 @@ impl FirstJob {
     /// Stores the nodes in the second job, which then no longer depends on the first.
     pub(super) fn hand_over(&mut self, second: &mut Job) -> Result<(), JobError> {
         let nodes = std::mem::take(&mut self.succeeded);
+        let progress = second.progress();
+        let stays_finished = second.is_named_by_job_option() && progress.is_final();
+        if let Some(taken) = progress.inheritance.as_ref().filter(|_| stays_finished) {
+            self.too_late = nodes.difference(&taken.nodes).cloned().collect();
+        }
         self.selected =
             second.inherit(Inheritance { origin: self.origin.clone(), nodes }, self.waiting)?;
         let selected: BTreeSet<_> = self.selected.iter().collect();
         self.unselected.nodes.retain(|node| !selected.contains(node));
         Ok(())
+    }
+
+    /// Seals the first job, unless the command only reads.
+    pub(super) async fn seal(&self, session: &mut Session<'_>) -> Result<(), JobError> {
+        let (Some(extent), Some(settings)) = (self.unsealed, &session.client.job_settings) else {
+            return Ok(());
+        };
+        let (name, folder) = (self.origin.name.parse()?, settings.folder()?);
+        match when_idle(&name, || folder.seal(&name, extent)).await {
+            // A thaw must also work with a read-only home directory, in which the freeze cannot run.
+            Err(error @ JobError::File { .. }) => {
+                if session.console.progress {
+                    let cause = one_line(&error);
+                    session.console.warn(&format!(
+                        "{cause}; job {name} could reopen, so remove any cron entry that repeats it"
+                    ));
+                }
+                Ok(())
+            }
+            result => result,
+        }
     }
 
     /// Drops the note about failed nodes if it could make cron send mail. A named job that is not finished
@@ -123,6 +157,13 @@ impl FirstJob {
             lines.push(format!(
                 "note: job {} failed on these nodes, so this command skips them; check whether it changed them before it failed: {failed}",
                 self.origin.name
+            ));
+        }
+        if !self.too_late.is_empty() {
+            lines.push(format!(
+                "warning: this job stays finished, because a later one has taken its nodes, so it skips these, on which job {} has succeeded since: {}",
+                self.origin.name,
+                some_nodes(self.too_late.iter().map(Identity::as_str), NAMED)
             ));
         }
         let overtaken: Vec<_> = second.overtaken().map(Identity::as_str).collect();
@@ -170,15 +211,18 @@ async fn find(
         None if content.progress.is_shrunk() => Err(refusal(format!(
             "an earlier release removed the names of the nodes of job {name} after it had expired; select the nodes with a filter or --nodes"
         ))),
-        Some(_) | None => Ok((origin, Some(read_when_idle(name, folder).await?))),
+        Some(_) | None => Ok((origin, Some(when_idle(name, || folder.read_unused(name)).await?))),
     }
 }
 
-/// Reads a job at a moment at which no command runs it.
-async fn read_when_idle(name: &JobName, folder: &Folder) -> Result<Content, JobError> {
+/// Accesses a job at a moment at which no command runs it.
+async fn when_idle<T>(
+    name: &JobName,
+    access: impl Fn() -> Result<T, JobError>,
+) -> Result<T, JobError> {
     let deadline = Instant::now() + LOCK_PATIENCE;
     loop {
-        match folder.read_unused(name) {
+        match access() {
             Err(JobError::InUse { .. }) if Instant::now() < deadline => sleep(LOCK_PAUSE).await,
             Err(JobError::InUse { .. }) => {
                 let reason = "is running; try again when its command has ended".to_owned();

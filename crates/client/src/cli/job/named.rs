@@ -41,11 +41,31 @@ pub(super) async fn open(
     if job.has_earlier_runs() && !job.progress().is_finished() {
         warn_of_successor(name, settings, session.console);
     }
-    let client = &mut *session.client;
-    if job.progress().is_blind && (client.is_strict || meets_gateway(work, client).await?) {
-        job.reopen_all_regions()?;
+    // Only these jobs reopen by themselves, and the check reads the header of every stored job.
+    if job.progress().is_blind || job.has_origin() {
+        job.seal_if_succeeded(name, settings.folder()?)?;
+    }
+    if job.progress().is_blind && !job.progress().is_sealed {
+        reopen_for_gateways(&mut job, work, session).await?;
     }
     Ok(job)
+}
+
+/// Makes a job that began without a gateway search all regions, once a gateway replies.
+async fn reopen_for_gateways(
+    job: &mut Job,
+    work: &Work,
+    session: &mut Session<'_>,
+) -> Result<(), CommandError> {
+    let client = &mut *session.client;
+    if client.is_strict || meets_gateway(work, client).await? {
+        job.reopen_all_regions()?;
+    } else if client.expects_gateways() {
+        session.console.warn(
+            "no gateway answers on the broker, although one is expected, so the job may have missed whole regions; rerun it when one is back",
+        );
+    }
+    Ok(())
 }
 
 fn greeting(job: &Job, name: &JobName) -> Option<String> {

@@ -11,7 +11,7 @@ use crate::cli::answering::alive;
 use crate::cli::discovery::Found;
 use crate::cli::reach::{Purpose, Reach};
 use crate::cli::session::Session;
-use crate::job::{Coverage, Job, Reason, Search, State};
+use crate::job::{Coverage, Job, Reason, Scope, Search, State};
 use crate::shortfall::Shortfall;
 use crate::text::some_nodes;
 
@@ -78,6 +78,7 @@ pub(in crate::cli) fn add_search<'a>(
         nodes: nodes.map(|node| (node, session.client.region(node.as_str()))).collect(),
         missed: &reach.shortfall.missed,
         has_conditions: reach.has_conditions,
+        is_unchecked: reach.shortfall.is_unchecked,
         coverage: &reach.coverage,
         reached: &reach.reached,
     })?;
@@ -109,11 +110,13 @@ fn report_lack_of_lists(job: &Job, reach: &Reach, session: &mut Session<'_>) {
     let Some(cause) = reach.shortfall.lack_of_lists(|region| scope.contains(region)) else {
         return;
     };
+    // The closing lines of each run have a note for a job that has met no gateway at all.
+    let becomes_blind = *scope == Scope::Everywhere && reach.coverage.is_guess();
     if reach.shortfall.is_strict {
         session
             .console
             .warn(&format!("{cause}, so the job stays open; to finish it anyway, omit --strict"));
-    } else if reach.coverage != Coverage::Unknown {
+    } else if reach.coverage != Coverage::Unknown && !becomes_blind {
         session.note(&format!("{cause}, so the job may finish without nodes that are offline"));
     }
 }

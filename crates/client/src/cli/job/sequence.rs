@@ -109,6 +109,7 @@ impl JobRunPlan<'_> {
             *nodes = first.take_selected();
         }
         if let Some(first) = &mut first {
+            Box::pin(first.seal(session)).await?;
             first.drop_note_if_quiet(&open.job, session.console);
         }
         let warning = first.map(|first| first.warning(&open.job)).unwrap_or_default();

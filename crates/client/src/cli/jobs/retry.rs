@@ -67,6 +67,9 @@ impl RetryArgs {
             };
             (named_nodes(names, &job, "jobs retry", refusal)?, "jobs retry")
         };
+        if !nodes.is_empty() {
+            check_may_reopen(&mut job, &name, folder)?;
+        }
         if self.silent || nodes.iter().any(|node| job.progress().is_unanswered(node)) {
             end_interrupted_runs(&mut job, option, environment)?;
             check_silence_is_final(&job, &nodes, option)?;
@@ -132,6 +135,18 @@ fn advice_on_next_run(job: &Job, name: &JobName) -> Option<String> {
             Some(format!("To start that run, repeat the job's command with: {with_file}"))
         }
     }
+}
+
+/// Checks that the job is not final, because its cron entry would change nodes that no later job reverses.
+fn check_may_reopen(job: &mut Job, name: &JobName, folder: &Folder) -> Result<(), CommandError> {
+    job.seal_if_succeeded(name, folder)?;
+    if !job.progress().is_final() {
+        return Ok(());
+    }
+    let problem = format!(
+        "job {name} stays finished, because a later job has taken its nodes and may have reversed it; to repeat the action on a node, send a new request with -I NODE"
+    );
+    Err(CommandError::Option { option: "jobs retry", problem })
 }
 
 /// Checks that no request can still make the nodes act that have not answered it.

@@ -8,7 +8,7 @@ use antiphon_output::{human, quoted, render};
 
 use super::document::ListedJob;
 use crate::job::{Progress, Reason, State, Successor};
-use crate::outcome::{Detail, steps};
+use crate::outcome::{Detail, WITHOUT_GATEWAY, steps};
 use crate::render::Layout;
 use crate::text::clean;
 
@@ -129,7 +129,7 @@ fn left(job: &ListedJob) -> String {
     } else if job.summary.held_by.is_some() {
         format!("{left} (held)")
     } else if job.summary.without_gateway {
-        format!("{left} (no gateway replied)")
+        format!("{left} (offline nodes not tracked)")
     } else {
         left
     }
@@ -167,9 +167,7 @@ fn next_steps(job: &ListedJob, progress: &Progress) -> Vec<String> {
     );
     let mut lines = steps(&summary.name, progress, Some(&wait), Detail::All);
     if summary.without_gateway {
-        lines.push(
-            "No gateway replied to its discovery, so it may have missed whole regions.".to_owned(),
-        );
+        lines.push(WITHOUT_GATEWAY.to_owned());
     }
     lines
 }

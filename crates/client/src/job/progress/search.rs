@@ -22,6 +22,8 @@ pub(crate) struct Search<'a> {
     pub(crate) missed: &'a Missed,
     /// True if the filter has conditions that only a node can check, such as facts and classes.
     pub(crate) has_conditions: bool,
+    /// True if neither a gateway nor the user has listed the nodes, so that offline ones are unknown.
+    pub(crate) is_unchecked: bool,
     pub(crate) coverage: &'a Coverage,
     /// The regions that have got the search.
     pub(crate) reached: &'a BTreeSet<String>,
@@ -44,7 +46,7 @@ impl Progress {
         let mut records = self.change(missed, missed_state, |_| true);
         records.extend(self.change(found, State::Missed, |_| true));
         records.extend(self.cover(search.reached.iter().filter(|it| self.scope.contains(it))));
-        if self.scope == Scope::Everywhere && coverage.is_guess() {
+        if self.scope == Scope::Everywhere && coverage.is_guess() && search.is_unchecked {
             records.push(Record::Blind);
         }
         records.extend(self.scope.changes(&coverage).map(Record::Regions));

@@ -14,7 +14,7 @@ impl<'a> Search<'a> {
         coverage: &'a Coverage,
     ) -> Self {
         static NONE: BTreeSet<String> = BTreeSet::new();
-        Self { nodes, missed, has_conditions: false, coverage, reached: &NONE }
+        Self { nodes, missed, has_conditions: false, is_unchecked: true, coverage, reached: &NONE }
     }
 }
 

@@ -20,11 +20,11 @@ impl Site {
         (self.run(line, except).await, self.acted())
     }
 
-    fn path_of(&self, job: &str) -> String {
+    pub(super) fn path_of(&self, job: &str) -> String {
         format!("{}/.local/state/antiphon/jobs/{job}.job", self.home.path().display())
     }
 
-    fn edit(&self, job: &str, change: impl FnOnce(String) -> String) {
+    pub(super) fn edit(&self, job: &str, change: impl FnOnce(String) -> String) {
         let file = self.path_of(job);
         fs::write(&file, change(fs::read_to_string(&file).unwrap())).unwrap();
     }

@@ -33,12 +33,6 @@ pub(super) fn check(
         let expiry = format_rfc3339(definition.expires_ms());
         return stop(format!("may still run its action on further nodes, until {expiry}"));
     }
-    // No step ends such a job, and in a fleet without gateways every job is like that.
-    if current.is_some() && progress.is_blind {
-        console.say(&format!(
-            "note: no gateway has replied to job {name}, so a later run of it may reach further regions; remove any cron entry that repeats it"
-        ));
-    }
     let wait_ms = progress.requests_expire_ms.saturating_sub(now_ms);
     // A node whose task is running has got its request.
     let mut unconfirmed = progress.in_states(|state| state != State::Running);
