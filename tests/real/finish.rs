@@ -208,7 +208,7 @@ async fn request_task_and_playbook_are_finished_after_an_outage() {
         // The same line in two terminals.
         tokio::join!(fleet.user.run(line), fleet.user.run(line));
         let last = fleet.expect(&format!("{line} -o json"), 0).await;
-        assert!(last.err.ends_with("9 of 9 nodes; no node is left to ask\n"), "{last:#?}");
+        assert!(last.err.contains("9 of 9 nodes; no node is left to ask\n"), "{last:#?}");
         assert!(last.out.starts_with('{'), "{last:#?}");
     }
     for action in ["disable", "run_no_wait", "install"] {

@@ -115,6 +115,10 @@ pub(crate) struct Job {
     brakes: Brakes,
     /// True if a node has refused or failed to report the state of an earlier task to this command.
     has_unreported_task: bool,
+    /// True if the command has sent its action to a node.
+    has_sent: bool,
+    /// True if the command has finished the job.
+    has_just_finished: bool,
 }
 
 /// The option with which the command refers to its job.
@@ -371,6 +375,7 @@ impl Job {
     /// Writes the latest results, and the time if they have finished the job.
     pub(crate) fn save_and_mark_if_finished(&mut self) -> Result<(), JobError> {
         let has_finished = self.progress.finished_ms.is_none() && self.progress.is_finished();
+        self.has_just_finished |= has_finished;
         self.store_and_apply_records(
             has_finished.then(|| Record::FinishedMs(now_ms())).into_iter().collect(),
         )

@@ -14,12 +14,14 @@
 //! count. With `--job`, so does a run that has ended before it had asked all that it had chosen. It exits
 //! with **3** if no node has answered and no region is missing, unless a named job remains.
 
+mod leftovers;
 mod lines;
 mod steps;
 mod verdict;
 
 use antiphon_errors::Exit;
 
+pub(crate) use leftovers::Leftovers;
 pub(crate) use lines::WITHOUT_GATEWAY;
 pub(crate) use steps::{Detail, end_of_hold, steps, undos};
 pub use verdict::Verdict;

@@ -82,6 +82,10 @@ impl Nodes {
         self.disabled
     }
 
+    pub(super) fn is_disabled(&self, name: &Identity) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.is_disabled)
+    }
+
     /// Lets a node that was asked count as missed again.
     pub(super) fn retry(&mut self, name: &Identity) {
         let (past, has_earlier_change) = (self.past(name), self.may_have_changed(name));

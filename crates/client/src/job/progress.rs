@@ -2,6 +2,7 @@
 //!
 //! A decision returns [`Record`]s, which the caller stores and then applies.
 
+mod disabled;
 mod search;
 mod upgrade;
 
@@ -249,7 +250,7 @@ impl Progress {
         self.nodes.past(node) != Past::NeverAsked
     }
 
-    /// Returns the number of nodes that have failed only because Puppet is disabled.
+    /// Returns the number of nodes on which `--wait` has started no run, because Puppet is disabled.
     pub(crate) fn disabled(&self) -> usize {
         self.nodes.disabled()
     }

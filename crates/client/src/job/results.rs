@@ -112,7 +112,18 @@ impl Job {
         if matches!(self.acting, Acting::Followed(_)) {
             records.push(Record::Started { start: Start::now(), nodes: Names(nodes.to_vec()) });
         }
-        self.store_and_apply_records(records)
+        self.store_and_apply_records(records)?;
+        self.has_sent |= !nodes.is_empty();
+        Ok(())
+    }
+
+    /// Returns true if the command has sent its action to a node, or has run the steps of a playbook.
+    pub(crate) fn has_started_nodes(&self) -> bool {
+        self.has_sent || matches!(self.acting, Acting::Playbook)
+    }
+
+    pub(crate) fn has_just_finished(&self) -> bool {
+        self.has_just_finished
     }
 
     /// Notes the reply to a request. `result` is what the reply shows by itself.

@@ -61,6 +61,9 @@ pub struct JobSummary {
     /// The number of the done nodes that have a step left to undo.
     #[serde(skip)]
     done_but_not_undone: usize,
+    /// The number of the failed nodes on which Puppet is disabled.
+    #[serde(skip)]
+    disabled: usize,
     /// The regions that have done nodes. Empty if the region of one of these nodes is not known.
     #[serde(skip)]
     done_regions: Vec<String>,
@@ -107,6 +110,7 @@ impl JobSummary {
             undone: progress.count(|state| state == State::Undone),
             not_undone: progress.not_undone_nodes().len(),
             done_but_not_undone: progress.done_but_not_undone(),
+            disabled: progress.disabled_nodes().count(),
             has_local_undo: progress.undos.open.iter().any(|run| run.on_this_host),
             may_not_match: progress.count(|state| state == State::Absent),
             regions,
@@ -140,7 +144,8 @@ impl JobSummary {
     pub(crate) fn left(&self) -> String {
         let NodeCounts { failed, silent, running, missed, .. } = self.counts;
         let counts = [
-            (failed - self.undone, "failed"),
+            (failed - self.undone - self.disabled, "failed"),
+            (self.disabled, "with Puppet disabled"),
             (self.undone, "undone"),
             (self.done_but_not_undone, "with a step to undo"),
             (self.passed, "passed only some steps"),

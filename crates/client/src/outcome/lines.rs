@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use antiphon_output::{human, quoted};
 use antiphon_wire::Identity;
 
-use super::steps::{Detail, has_results_to_fetch, hold_of, steps, undos};
-use super::{Ending, JobRun, JobUse, Offer};
-use crate::job::{Job, Scope, State, format_rfc3339};
+use super::steps::{
+    Detail, has_results_to_fetch, hold_of, retry_silent_step, retry_step, steps, undos,
+};
+use super::{Ending, JobRun, JobUse, Leftovers, Offer};
+use crate::job::{Job, JobKind, Scope, State, format_rfc3339, name_of_stored};
 use crate::missed::UNKNOWN_REGION;
 use crate::shortfall::Shortfall;
 use crate::text::some_nodes;
@@ -38,6 +40,7 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
                     "warning: {error}; later commands may report nodes as silent, so keep this output"
                 )
             }));
+            lines.extend(nothing_sent(run));
             lines.extend(silent_nodes(run.job));
             lines.extend(open_nodes(run.job, ending));
             if run.job.is_named_by_job_option() {
@@ -56,6 +59,17 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
         }
     }
     lines
+}
+
+/// Returns the line for a run that has started no node, because its exit code may still be 0.
+fn nothing_sent(JobRun { job, run, .. }: &JobRun<'_>) -> Option<String> {
+    // The command has reported this when it opened the job.
+    let was_finished =
+        job.is_named_by_job_option() && job.progress().is_finished() && !job.has_just_finished();
+    // A playbook without a job may have only steps for this host, or be resumed without its file.
+    let is_unknown = run.is_playbook && job.kind() == JobKind::Unnamed;
+    (!job.has_started_nodes() && !was_finished && !is_unknown)
+        .then(|| "Nothing was sent: this run has not started the action on any node.".to_owned())
 }
 
 /// Returns what a command without `--job` has missed.
@@ -190,10 +204,42 @@ fn standing(job: &Job, ending: &Ending<'_>) -> Vec<String> {
     }
     lines.push(format!("Job {name} is not finished: {done}; left: {}", summary.left()));
     lines.extend(reason_to_stop_at(job).map(|reason| format!("  {reason}")));
+    if let Some(leftovers) = leftovers(job, ending) {
+        let steps = steps_for_leftovers(name, job, leftovers);
+        lines.extend(steps.iter().map(|step| format!("  {step}")));
+        return lines;
+    }
     let steps = steps(name, job.progress(), wait_or_widen(job), Detail::Required);
     lines.extend(steps.iter().map(|step| format!("  {step}")));
     lines.push(format!("  {}: antiphon jobs show {name}", purpose_of_details(job, ending)));
     lines
+}
+
+/// Returns the nodes that are left, unless something has kept this run from nodes that it could have reached.
+fn leftovers(job: &Job, ending: &Ending<'_>) -> Option<Leftovers> {
+    let is_braked = job.excess_failures().is_some() || job.is_at_limit();
+    let is_cut_short = (is_braked && job.progress().needs_search())
+        || job.has_pending_nodes()
+        || ending.options.is_interrupted
+        || ending.lacks_region_or_source();
+    Leftovers::of(job.progress()).filter(|_| !is_cut_short)
+}
+
+fn steps_for_leftovers(name: &str, job: &Job, leftovers: Leftovers) -> Vec<String> {
+    let progress = job.progress();
+    let mut steps = undos(progress);
+    steps.extend(leftovers.headline().or_else(|| wait_or_widen(job)).map(str::to_owned));
+    steps.extend(retry_step(name, progress));
+    steps.push(leftovers.finishing_step(name));
+    // Neither a playbook nor `--from-job` accepts that option.
+    if leftovers.may_not_match() && !job.is_playbook() && !job.has_origin() {
+        steps.push(
+            "With --dm puppetdb, future jobs wait only for the offline nodes that match."
+                .to_owned(),
+        );
+    }
+    steps.push(format!("To see its nodes: antiphon jobs show {name}"));
+    steps
 }
 
 /// Returns the reason to run `antiphon jobs show`, which has the steps that a run does not print.
@@ -271,10 +317,28 @@ fn offer(JobRun { job, run, store_error, .. }: &JobRun<'_>, ending: &Ending<'_>)
     } else {
         "To reach the missed nodes later without repeating the action on the others"
     };
-    vec![
-        format!("{purpose}, rerun the original command with:"),
-        format!("  --except {}", quoted(&path.to_string_lossy())),
-    ]
+    let mut lines = retries_before_rerun(job, ending);
+    lines.push(format!("{purpose}, rerun the original command with:"));
+    lines.push(format!("  --except {}", quoted(&path.to_string_lossy())));
+    lines
+}
+
+/// Returns the steps without which `--except` would skip the nodes in trouble, such as a failed canary.
+fn retries_before_rerun(job: &Job, ending: &Ending<'_>) -> Vec<String> {
+    // A named job has printed its steps already, and `jobs retry` cannot find a copy of a file.
+    let name = job.path().and_then(name_of_stored).filter(|_| !ending.continues_troubled_job());
+    let Some(name) = name.map(|name| name.to_string()) else { return Vec::new() };
+    let progress = job.progress();
+    let mut lines = Vec::from_iter(retry_step(&name, progress));
+    if ending.is_stopped() && !has_results_to_fetch(progress) {
+        lines.extend(retry_silent_step(&name, progress));
+    }
+    if !lines.is_empty() {
+        lines.push(
+            "  Do that first, or the command below leaves those nodes as they are.".to_owned(),
+        );
+    }
+    lines
 }
 
 fn names<'a>(nodes: impl Iterator<Item = &'a Identity>) -> Option<String> {

@@ -46,17 +46,16 @@ pub(crate) fn steps(
     }
     lines.extend(wait.filter(|_| progress.hold.is_none() && can_wait(progress)).map(str::to_owned));
     lines.extend(for_failed_tasks(progress));
-    if progress.disabled() > 0 {
-        lines.push(format!(
-            "Puppet is disabled on {} of the failed nodes, which --stop-at ignores. A retry helps there only after Puppet is enabled.",
-            progress.disabled()
-        ));
-    }
     lines.extend(for_failed_nodes(name, progress));
     lines.extend(for_other_asked_nodes(name, progress));
     lines.extend(for_regions(name, progress, detail));
     if detail == Detail::All && progress.count(State::is_waiting) > 0 {
         lines.push(format!("To continue without a missed node: antiphon jobs dismiss {name} NODE"));
+        lines.extend(has(progress, State::Absent).then(|| {
+            format!(
+                "To continue without the missed nodes that may not match: antiphon jobs dismiss {name} --may-not-match"
+            )
+        }));
         lines.push(format!(
             "To continue without all missed nodes: antiphon jobs dismiss {name} --missed"
         ));
@@ -114,20 +113,65 @@ fn for_failed_tasks(progress: &Progress) -> impl Iterator<Item = String> {
     lines.take(RUNS_MAX)
 }
 
+/// Returns the step that lets the next run repeat the action on the failed nodes, if there are any.
+pub(super) fn retry_step(name: &str, progress: &Progress) -> Option<String> {
+    let retried = nodes_to_retry(progress)?;
+    let purpose = if has(progress, State::Undone) {
+        format!("To repeat all steps on {retried}")
+    } else if are_all_failed_nodes_disabled(progress) {
+        "To try the disabled nodes again, once Puppet is enabled there".to_owned()
+    } else {
+        "To let the next run try the failed nodes again".to_owned()
+    };
+    Some(format!("{purpose}: antiphon jobs retry {name}"))
+}
+
+/// Does the same as [`retry_step`] for the silent nodes.
+pub(super) fn retry_silent_step(name: &str, progress: &Progress) -> Option<String> {
+    // That option also takes the nodes with a running task.
+    let nodes = if has_running_task(progress) { "silent and the running" } else { "silent" };
+    has(progress, State::Silent).then(|| {
+        format!(
+            "To let the next run try the {nodes} nodes again, although they may have run the action: antiphon jobs retry {name} --silent"
+        )
+    })
+}
+
+fn has_running_task(progress: &Progress) -> bool {
+    progress.counts().running > progress.followable(State::Running)
+}
+
+fn are_all_failed_nodes_disabled(progress: &Progress) -> bool {
+    progress.disabled_nodes().count() == progress.count(|state| state == State::Failed)
+}
+
+fn dismissals_of_failed_nodes(dismiss: &str, progress: &Progress) -> Vec<String> {
+    if progress.disabled_nodes().next().is_none() {
+        vec![format!("To continue without them: {dismiss} --failed")]
+    } else if are_all_failed_nodes_disabled(progress) {
+        vec![format!("To continue without them: {dismiss} --disabled")]
+    } else {
+        vec![
+            format!("To continue without the disabled nodes: {dismiss} --disabled"),
+            format!("To continue without the failed and the disabled nodes: {dismiss} --failed"),
+        ]
+    }
+}
+
 fn for_failed_nodes(name: &str, progress: &Progress) -> Vec<String> {
-    let Some(retried) = nodes_to_retry(progress) else { return Vec::new() };
+    if nodes_to_retry(progress).is_none() {
+        return Vec::new();
+    }
     let (retry, dismiss) =
         (format!("antiphon jobs retry {name}"), format!("antiphon jobs dismiss {name}"));
+    let mut lines = Vec::from_iter(retry_step(name, progress));
     if !has(progress, State::Undone) {
-        return vec![
-            format!("To let the next run try the failed nodes again: {retry}"),
-            format!("To continue without them: {dismiss} --failed"),
-        ];
+        lines.extend(dismissals_of_failed_nodes(&dismiss, progress));
+        return lines;
     }
-    let mut lines = Vec::new();
     // The line about a hold has this step already.
-    if progress.hold.is_none() {
-        lines.push(format!("To repeat all steps on {retried}: {retry}"));
+    if progress.hold.is_some() {
+        lines.clear();
     }
     if has(progress, State::Failed) {
         lines.extend([
@@ -154,17 +198,12 @@ fn for_other_asked_nodes(name: &str, progress: &Progress) -> Vec<String> {
         lines.push(format!("To run all steps again on a node that has passed: {retry} NODE"));
         lines.push(format!("To leave the nodes that have passed as they are: {dismiss} --passed"));
     }
-    let has_task = progress.counts().running > progress.followable(State::Running);
-    if has(progress, State::Silent) {
-        // That option also takes the nodes with a running task.
-        let nodes = if has_task { "silent and the running" } else { "silent" };
-        lines.push(format!(
-            "To let the next run try the {nodes} nodes again, although they may have run the action: {retry} --silent"
-        ));
+    if let Some(step) = retry_silent_step(name, progress) {
+        lines.push(step);
         let nodes = if has(progress, State::Running) { "the silent nodes" } else { "them" };
         lines.push(format!("To continue without {nodes}: {dismiss} --silent"));
     }
-    if has_task {
+    if has_running_task(progress) {
         lines.push(format!(
             "To continue without the results of the running nodes: {dismiss} --running"
         ));

@@ -26,6 +26,7 @@ mod task_states;
 mod thawing;
 mod unasked;
 mod undone;
+mod untidy;
 mod waiting;
 mod without_gateway;
 

@@ -1,5 +1,7 @@
 //! `antiphon jobs dismiss`: lets a job finish without some nodes, or without a region.
 
+use std::collections::BTreeSet;
+
 use antiphon_output::human;
 use antiphon_wire::Identity;
 use clap::{ArgGroup, Args};
@@ -13,10 +15,11 @@ use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::{Folder, Job, JobName, Scope, State};
 use crate::missed::UNKNOWN_REGION;
+use crate::outcome::Leftovers;
 
 /// Options of `antiphon jobs dismiss`.
 #[derive(Clone, Debug, Default, Args)]
-#[command(group = ArgGroup::new("what").required(true))]
+#[command(group = ArgGroup::new("what").required(true).multiple(true))]
 #[command(override_usage = "antiphon jobs dismiss [OPTIONS] <NAME> [NODE]...")]
 #[non_exhaustive]
 pub struct DismissArgs {
@@ -26,10 +29,13 @@ pub struct DismissArgs {
     /// The nodes to leave out
     #[arg(value_name = "NODE", group = "what")]
     pub nodes: Vec<String>,
-    /// All failed nodes, but not the undone ones
+    /// All failed and disabled nodes, but not the undone ones
     #[arg(long, group = "what")]
     pub failed: bool,
-    /// All undone nodes, on which a playbook ended early although they did not fail
+    /// The failed nodes on which Puppet is disabled
+    #[arg(long, group = "what")]
+    pub disabled: bool,
+    /// All nodes whose steps were undone without a failure
     #[arg(long, group = "what")]
     pub undone: bool,
     /// All nodes that completed only part of a playbook
@@ -94,9 +100,6 @@ impl DismissArgs {
 
     /// Returns the chosen nodes that keep the job open.
     fn chosen(&self, job: &Job) -> Result<Vec<Identity>, CommandError> {
-        if let Some(region) = &self.region {
-            return nodes_of_region(region, job);
-        }
         let is_chosen = |state| match state {
             State::Failed => self.failed,
             State::Undone => self.undone,
@@ -107,10 +110,17 @@ impl DismissArgs {
             State::Absent => self.missed || self.may_not_match,
             State::Done | State::LeftOut(_) => false,
         };
-        let mut nodes = named_nodes(&self.nodes, job, "jobs dismiss", |_| None)?;
-        nodes.retain(|node| job.progress().is_open(node));
-        nodes.extend(job.progress().in_states(is_chosen).cloned());
-        Ok(nodes)
+        let progress = job.progress();
+        let named = named_nodes(&self.nodes, job, "jobs dismiss", |_| None)?;
+        let mut nodes: BTreeSet<_> = named.into_iter().filter(|it| progress.is_open(it)).collect();
+        nodes.extend(progress.in_states(is_chosen).cloned());
+        if self.disabled {
+            nodes.extend(progress.disabled_nodes().cloned());
+        }
+        if let Some(region) = &self.region {
+            nodes.extend(nodes_of_region(region, job)?);
+        }
+        Ok(nodes.into_iter().collect())
     }
 }
 
@@ -126,6 +136,10 @@ fn report_standing(job: &Job, console: &mut Console) {
         summary.done(),
         summary.left()
     ));
+    // Missed nodes may only be waiting for the next run, which the dismissal has just made possible.
+    if let Some(leftovers) = Leftovers::of(job.progress()).filter(|it| !it.has_missed_nodes()) {
+        console.say(&format!("  {}", leftovers.finishing_step(name)));
+    }
     // Without this step, a rollout does not continue after its failed nodes have been dismissed.
     if summary.undone > 0 && summary.undone == summary.counts.failed {
         console

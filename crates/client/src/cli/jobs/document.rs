@@ -104,6 +104,9 @@ struct Nodes<'a> {
     /// The failed, silent and running nodes by the id of their task, for antiphon tasks status.
     #[schemars(extend("$comment" = "since 0.8.0"))]
     tasks: BTreeMap<&'a str, Vec<&'a str>>,
+    /// The failed nodes that have refused the request because Puppet is disabled.
+    #[schemars(extend("$comment" = "since 0.10.0"))]
+    disabled: Vec<&'a str>,
 }
 
 /// The nodes that a job leaves out.
@@ -182,6 +185,7 @@ impl<'a> JobDocument<'a> {
             undone: in_state(State::Undone),
             not_undone: not_undone.collect(),
             tasks: tasks.collect(),
+            disabled: progress.disabled_nodes().map(Identity::as_str).collect(),
         };
         Self { job, nodes }
     }

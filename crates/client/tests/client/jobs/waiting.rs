@@ -108,7 +108,7 @@ async fn disabled_node_uses_up_neither_the_limit_nor_stop_at() {
     let first = site.roll_out(&format!("{options} 1")).await;
     assert_eq!((first.code(), runs(NODES)), (2, [0, 1, 0, 0]), "{first:?}");
     assert!(has_row(&first, "not run: disabled (by bob) 1"), "{first:?}");
-    assert!(first.err.contains("Puppet is disabled on 1 of the failed nodes"), "{first:?}");
+    assert!(first.err.contains("left: 1 with Puppet disabled, 2 missed"), "{first:?}");
 
     site.roll_out(&format!("{options} 2")).await;
     assert_eq!(runs(NODES), [0, 1, 1, 0]);
