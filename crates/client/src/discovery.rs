@@ -15,7 +15,9 @@ use std::time::Duration;
 use antiphon_wire::{Collective, Filter, IdError, Identity};
 
 pub(crate) use antiphon_reach::WINDOW;
-pub(crate) use broadcast::{ANSWERS_MAX, PING, PING_AGENT, send_check, send_ping};
+pub(crate) use broadcast::{
+    ANSWERS_MAX, PING, PING_AGENT, send_check, send_ping, send_ping_with_reply_to,
+};
 pub use broadcast::{Continue, Pong, ping, ping_until_quiet};
 pub use external::ExternalError;
 pub(crate) use external::{

@@ -2,11 +2,13 @@
 //!
 //! `antiphon-reach` makes the decisions. [`inquiry`] connects it to the broker and the clock, and
 //! [`search`] adds a discovery. [`routes`] holds back batches for a region that is lost, and [`silence`]
-//! finds named nodes that cannot reply, because they are [`offline`] or behind an export rule.
+//! finds named nodes that cannot reply, because they are [`offline`] or behind an export rule. A query also
+//! gives up on nodes that fail their [`probation`].
 
 mod denials;
 mod inquiry;
 mod offline;
+mod probation;
 mod routes;
 mod search;
 mod silence;

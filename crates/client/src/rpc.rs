@@ -60,6 +60,9 @@ pub(crate) enum Recipients {
     Awaited,
     /// They were only named, so the client does not wait for those that are offline or behind an export rule.
     Named(Guess),
+    /// The same, for an action that changes nothing and has no timeout of the user's. The client also gives up
+    /// on nodes that keep ignoring pings.
+    Queried(Guess),
 }
 
 /// An event during a request.

@@ -171,6 +171,11 @@ impl Exchange<'_> {
         &self.id
     }
 
+    /// Returns the subject for replies.
+    pub(crate) fn reply_to(&self) -> &str {
+        &self.reply_to
+    }
+
     /// Gives the following messages a new request id, so that nodes do not take them for copies. Replies to
     /// both ids arrive in this exchange.
     pub(crate) fn renew_id(&mut self) -> Result<(), ExchangeError> {

@@ -105,9 +105,20 @@ pub(crate) async fn send_ping<'c>(
     filter: &Filter,
     targets: Targets<'_>,
 ) -> Result<(Exchange<'c>, Instant), ExchangeError> {
+    send_ping_with_reply_to(None, client, collective, filter, targets).await
+}
+
+/// Does the same as [`send_ping`]. With `reply_to`, the answers go to that subject.
+pub(crate) async fn send_ping_with_reply_to<'c>(
+    reply_to: Option<&str>,
+    client: &'c mut Client,
+    collective: &Collective,
+    filter: &Filter,
+    targets: Targets<'_>,
+) -> Result<(Exchange<'c>, Instant), ExchangeError> {
     let agent = Agent::try_from(PING_AGENT).expect("a valid name");
     let ttl = client.config.ttl;
-    let mut exchange = client.open(collective, None).await?;
+    let mut exchange = client.open(collective, reply_to).await?;
     let ask = Ask { collective, agent: &agent, filter, message: PING, ttl };
     let published = exchange.send(&ask, targets).await?;
     Ok((exchange, published))

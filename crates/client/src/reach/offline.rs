@@ -47,6 +47,8 @@ pub(crate) struct Survey {
     alive: BTreeSet<String>,
     /// True if the search has ended without a result, because all suspects had answered.
     is_abandoned: bool,
+    /// True if a gateway has reported its routes.
+    has_gateway: bool,
 }
 
 impl Survey {
@@ -63,6 +65,8 @@ pub(super) struct Absent {
     /// Those that are proven to be offline, and from which no reply can follow.
     pub(super) offline: BTreeMap<String, Option<&'static str>>,
     pub(super) unproven: BTreeMap<String, Option<&'static str>>,
+    /// True if no gateway has replied, so that there can be no proof.
+    pub(super) lacks_gateway: bool,
 }
 
 impl Absent {
@@ -74,7 +78,7 @@ impl Absent {
             || search.unasked_regions().values().any(|reason| *reason == Unasked::Stopped);
         let missed = search.missed();
         let is_proven = search.has_heard_all_nodes() && survey.alive.len() < ANSWERS_MAX;
-        let mut absent = Self::default();
+        let mut absent = Self { lacks_gateway: !survey.has_gateway, ..Self::default() };
         for node in nodes {
             let absence = missed.values().filter_map(|region| region.named.get(&node)).min();
             let state = match absence {
@@ -90,6 +94,14 @@ impl Absent {
             if is_offline { &mut absent.offline } else { &mut absent.unproven }.insert(node, state);
         }
         absent
+    }
+
+    /// Returns the unproven nodes whose silence no region can explain: their region lists them as offline,
+    /// or there is no gateway. Others may only be behind a slow link, or a policy that drops pings.
+    pub(super) fn likely_offline(&self) -> BTreeSet<String> {
+        let likely =
+            self.unproven.iter().filter(|(_, state)| state.is_some() || self.lacks_gateway);
+        likely.map(|(node, _)| node.clone()).collect()
     }
 
     /// Returns the warning about these nodes, if there are any. `left` is the time until the timeout.
@@ -148,30 +160,36 @@ pub(super) async fn check(
     let (last_sent, regions) = (client.last_sent.take(), std::mem::take(&mut client.regions));
     let patience = client.config.discovery_timeout.saturating_add(OVERTIME_MAX);
     let limit = until.min(deadline(Instant::now(), patience));
-    let searched = timeout_at(limit, search_all(client, collective, action, &mut heard)).await;
+    let mut has_gateway = false;
+    let search = search_all(client, collective, action, &mut has_gateway, &mut heard);
+    let searched = timeout_at(limit, search).await;
     (client.last_sent, client.regions) = (last_sent, regions);
     let absent = if let Some(judgement) = searched.unwrap_or_else(|_| Some(Box::default())) {
         let is_abandoned = suspects.is_empty();
-        Absent::of(suspects, survey.insert(Survey { started, judgement, alive, is_abandoned }))
+        let latest = Survey { started, judgement, alive, is_abandoned, has_gateway };
+        Absent::of(suspects, survey.insert(latest))
     } else {
         let unproven = suspects.into_iter().map(|node| (node, None)).collect();
-        Absent { unproven, ..Absent::default() }
+        Absent { unproven, lacks_gateway: !has_gateway, ..Absent::default() }
     };
     if client.stop.is_cancelled() || Instant::now() >= until { Absent::default() } else { absent }
 }
 
 /// Searches for all nodes. The judgement is empty if that fails. Sends nothing and returns `None` if the search
-/// could prove nothing, because no gateway answers, or a region is lost or halted.
+/// could prove nothing, because no gateway answers, or a region is lost or halted. Sets `has_gateway` as
+/// soon as one has replied, because the caller may cancel the search.
 async fn search_all(
     client: &mut Client,
     collective: &Collective,
     (agent, action): (&str, &str),
+    has_gateway: &mut bool,
     heard: &mut (dyn FnMut(CheckEvent) -> Continue + Send),
 ) -> Option<Box<Judgement>> {
     let caller = client.signer().caller().to_string();
     let intent = Intent { caller, agent: agent.to_owned(), action: Some(action.to_owned()) };
     let mut pass_on = |event| _ = heard(CheckEvent::Other(event));
     let routes = about_routes(client, intent.clone(), collective, &mut pass_on).await;
+    *has_gateway = matches!(routes, Ok(Finding::Judged(_)));
     if !matches!(&routes, Ok(Finding::Judged(routes)) if !routes.has_blocked_region()) {
         return None;
     }

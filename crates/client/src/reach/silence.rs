@@ -13,9 +13,10 @@ use antiphon_wire::{Collective, Filter, Identity};
 use tokio::time::{Instant, timeout_at};
 
 use super::offline::{self, Survey};
+use super::probation::{Probation, Step};
 use super::{Finding, about_routes};
 use crate::client::{Exchange, ExchangeError, Heard, Next, Targets};
-use crate::discovery::{ANSWERS_MAX, send_ping};
+use crate::discovery::{ANSWERS_MAX, send_ping_with_reply_to};
 use crate::text::{clean_line, some_nodes};
 
 /// The silence after which the gateways are asked for their rules.
@@ -51,6 +52,8 @@ pub(crate) struct SilenceWatch<'a> {
     stage: Stage,
     /// The command's latest search for all nodes, which each batch passes on to the next.
     pub(crate) survey: Option<Survey>,
+    /// True if nodes that keep ignoring pings are not awaited, although they may still reply.
+    pub(crate) is_impatient: bool,
 }
 
 enum Stage {
@@ -64,8 +67,8 @@ enum Stage {
 /// The ping to the silent nodes. Their number limits the sets of nodes.
 #[derive(Default)]
 struct Ping {
-    /// The subscription for its answers; `None` if it could not be signed.
-    answers: Option<SubscriptionId>,
+    /// `None` if it could not be signed.
+    sent: Option<SentPing>,
     /// The regions from which a rule keeps the action.
     excluded: BTreeSet<String>,
     /// Those among them that no warning has named yet.
@@ -79,6 +82,14 @@ struct Ping {
     check_at: Option<Instant>,
     /// The time at which the other regions are named, if a silent node has not answered the ping by then.
     name_at: Option<Instant>,
+    probation: Option<Probation>,
+}
+
+/// A ping that was published. Its repetitions share its subscription, so that a late answer still counts.
+struct SentPing {
+    at: Instant,
+    reply_to: String,
+    answers: Option<SubscriptionId>,
 }
 
 impl<'a> SilenceWatch<'a> {
@@ -90,7 +101,7 @@ impl<'a> SilenceWatch<'a> {
         delay: Duration,
     ) -> Self {
         let stage = Stage::BeforeRules(Instant::now() + ASK_AFTER);
-        Self { collective, agent, action, guess, delay, stage, survey: None }
+        Self { collective, agent, action, guess, delay, stage, survey: None, is_impatient: false }
     }
 
     /// Waits for the next reply like [`Exchange::next`]. Returns each cause of silence as trouble, and times
@@ -114,14 +125,19 @@ impl<'a> SilenceWatch<'a> {
                 Stage::Pinged(ping) => ping,
             };
             let give_up_at = ping.give_up_at.filter(|_| silent.is_subset(&ping.unable));
-            let timers = [give_up_at, ping.check_at, ping.name_at];
+            let probe_at = ping.probation.as_ref().map(Probation::due_at);
+            let timers = [give_up_at, ping.check_at, ping.name_at, probe_at];
             let wake = timers.into_iter().flatten().fold(until, Instant::min);
-            let place = match exchange.next_or(ping.answers, wake).await? {
+            let place = match exchange.next_or(ping.answers(), wake).await? {
                 Heard::Other { sender, region } => ping.on_answer(&sender, region),
                 Heard::Own(Next::TimedOut) if ping.check_at == Some(wake) && wake < until => {
                     if let Some(warning) = self.check(exchange, silent, until).await {
                         return Ok(Next::Trouble(warning));
                     }
+                    None
+                }
+                Heard::Own(Next::TimedOut) if probe_at == Some(wake) && wake < until => {
+                    ping.probe(exchange, self.collective, silent).await;
                     None
                 }
                 Heard::Own(Next::TimedOut) if ping.name_at.take().is_some() => {
@@ -141,7 +157,7 @@ impl<'a> SilenceWatch<'a> {
     /// Ends the subscription of the ping. Ignores errors, because the connection may have closed already.
     pub(crate) async fn close(self, exchange: &mut Exchange<'_>) {
         if let Stage::Pinged(ping) = self.stage
-            && let Some(answers) = ping.answers
+            && let Some(answers) = ping.answers()
         {
             exchange.lend_client().0.connection.unsubscribe(answers).await.ok();
         }
@@ -169,29 +185,12 @@ impl<'a> SilenceWatch<'a> {
             let unpinged = self.excluded(exchange, ("discovery", None), limit).await;
             shows_rule = unpinged.as_ref() == Some(&ping.excluded);
         }
-        ping.answers = self.send_ping(exchange, silent).await;
+        ping.sent = send_ping(exchange, self.collective, silent, None).await;
         ping.unnamed = ping.excluded.clone();
-        ping.check_at = ping.answers.map(|_| Instant::now() + PING_WAIT + self.delay);
+        ping.check_at = ping.answers().map(|_| Instant::now() + PING_WAIT + self.delay);
         let is_early = shows_rule && self.guess == Guess::Early;
         ping.name_at = ping.check_at.filter(|_| is_early).or(Some(until));
         Stage::Pinged(Box::new(ping))
-    }
-
-    /// Pings nodes by name. Returns the subscription for their answers, or `None` if the ping was not sent.
-    async fn send_ping(
-        &self,
-        exchange: &mut Exchange<'_>,
-        nodes: &BTreeSet<String>,
-    ) -> Option<SubscriptionId> {
-        let nodes: Vec<_> = nodes.iter().filter_map(|node| node.parse::<Identity>().ok()).collect();
-        let (client, _) = exchange.lend_client();
-        // The gateways are asked about the action afterwards, not about this ping.
-        let last_sent = client.last_sent.take();
-        let sent =
-            send_ping(client, self.collective, &Filter::default(), Targets::Nodes(&nodes)).await;
-        let answers = sent.ok().and_then(|(ping, _)| ping.into_subscription());
-        client.last_sent = last_sent;
-        answers
     }
 
     /// Stops waiting for those `silent` nodes that are proven to be offline. Returns a warning, if one is due.
@@ -208,16 +207,23 @@ impl<'a> SilenceWatch<'a> {
         let mut absent =
             offline::check(exchange, self.collective, action, suspects, &mut self.survey, until)
                 .await;
-        for node in absent.offline.keys() {
-            ping.unanswered.remove(node);
-            ping.unable.insert(node.clone());
-            ping.give_up_at = ping.give_up_at.max(Some(Instant::now()));
+        absent.offline.keys().for_each(|node| ping.give_up(node));
+        // Replies from other regions show that there are gateways, although they do not answer questions.
+        absent.lacks_gateway &= !exchange.lend_client().0.regions.has_remote();
+        let mut awaited_until = until;
+        if let Some(sent) = ping.sent.as_ref().filter(|_| self.is_impatient) {
+            let likely = absent.likely_offline();
+            let are_all = likely.len() == absent.unproven.len();
+            let probation = ping.probation.insert(Probation::new(likely, sent.at, self.delay));
+            if are_all {
+                awaited_until = until.min(probation.ends_at);
+            }
         }
         // A node that no list has as offline may only be slow, and a rule has a warning of its own.
         if self.guess == Guess::AtTimeout || !ping.excluded.is_empty() {
             absent.unproven.retain(|_, state| state.is_some());
         }
-        absent.warning(until.saturating_duration_since(Instant::now()))
+        absent.warning(awaited_until.saturating_duration_since(Instant::now()))
     }
 
     /// Returns the regions from which export rules keep a request, or `None` if no gateway answers in time.
@@ -242,9 +248,62 @@ impl<'a> SilenceWatch<'a> {
     }
 }
 
+/// Pings nodes by name. Returns `None` if the ping was not sent.
+async fn send_ping(
+    exchange: &mut Exchange<'_>,
+    collective: &Collective,
+    nodes: &BTreeSet<String>,
+    reply_to: Option<&str>,
+) -> Option<SentPing> {
+    let nodes: Vec<_> = nodes.iter().filter_map(|node| node.parse::<Identity>().ok()).collect();
+    let (client, _) = exchange.lend_client();
+    // The gateways are asked about the action afterwards, not about this ping.
+    let last_sent = client.last_sent.take();
+    let (filter, targets) = (Filter::default(), Targets::Nodes(&nodes));
+    let sent = send_ping_with_reply_to(reply_to, client, collective, &filter, targets).await;
+    let sent = sent.ok().map(|(ping, at)| {
+        let reply_to = ping.reply_to().to_owned();
+        SentPing { at, reply_to, answers: ping.into_subscription() }
+    });
+    client.last_sent = last_sent;
+    sent
+}
+
 impl Ping {
+    fn answers(&self) -> Option<SubscriptionId> {
+        self.sent.as_ref()?.answers
+    }
+
+    /// Stops waiting for a node, unless it answers later.
+    fn give_up(&mut self, node: &str) {
+        self.unanswered.remove(node);
+        self.unable.insert(node.to_owned());
+        self.give_up_at = self.give_up_at.max(Some(Instant::now()));
+    }
+
+    /// Takes the step of the probation that is due.
+    async fn probe(
+        &mut self,
+        exchange: &mut Exchange<'_>,
+        collective: &Collective,
+        silent: &BTreeSet<String>,
+    ) {
+        let Some(mut probation) = self.probation.take() else { return };
+        match probation.step(silent, Instant::now()) {
+            None => {}
+            Some(Step::GiveUp(nodes)) => nodes.iter().for_each(|node| self.give_up(node)),
+            Some(Step::Ping(nodes)) => {
+                let reply_to = self.sent.as_ref().map(|first| first.reply_to.as_str());
+                let sent = send_ping(exchange, collective, &nodes, reply_to).await;
+                // Nodes cannot ignore a ping that was not sent, so they then get the whole timeout.
+                self.probation = sent.map(|_| probation);
+            }
+        }
+    }
+
     /// Notes a node's answer. Returns the end of a warning, if it is the first from an excluded region.
     fn on_answer(&mut self, node: &str, region: Option<String>) -> Option<String> {
+        self.probation.iter_mut().for_each(|probation| probation.on_answer(node));
         let is_first = self.unanswered.remove(node);
         let Some(region) = region.filter(|region| self.excluded.contains(region)) else {
             self.unable.remove(node);

@@ -170,12 +170,15 @@ impl<'a, 'c> Run<'a, 'c> {
     /// Returns the watch for a batch whose nodes were only named, and so may be unable to reply.
     fn watch(&mut self, group: Targets<'_>) -> Option<SilenceWatch<'a>> {
         let Targets::Nodes(nodes) = group else { return None };
-        let Recipients::Named(guess) = self.recipients else { return None };
+        let (Recipients::Named(guess) | Recipients::Queried(guess)) = self.recipients else {
+            return None;
+        };
         self.silent = nodes.iter().map(Identity::to_string).collect();
         let Call { collective, ddl, action, .. } = self.call;
         let action = (ddl.metadata.name.as_str(), *action);
         let mut watch = SilenceWatch::new(collective, action, guess, patience_for(nodes.len()));
         watch.survey = self.survey.take();
+        watch.is_impatient = matches!(self.recipients, Recipients::Queried(_));
         Some(watch)
     }
 

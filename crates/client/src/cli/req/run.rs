@@ -296,10 +296,7 @@ impl ReqArgs {
         }
         let bar = !self.no_progress && !self.is_terse();
         let mut gathered = if is_service || !nodes.is_empty() {
-            // Unless its output is terse, the command has already written to standard error.
-            let guess = if self.is_terse() { Guess::AtTimeout } else { Guess::Early };
-            let recipients =
-                if found.have_answered { Recipients::Awaited } else { Recipients::Named(guess) };
+            let recipients = self.recipients(found);
             call_with_bar_on(recipients, session.client, &request, bar, session.console).await?
         } else {
             self.no_replies()
@@ -323,6 +320,18 @@ impl ReqArgs {
             session,
         )
         .await
+    }
+
+    fn recipients(&self, found: &Found) -> Recipients {
+        // Unless its output is terse, the command has already written to standard error.
+        let guess = if self.is_terse() { Guess::AtTimeout } else { Guess::Early };
+        if found.have_answered {
+            Recipients::Awaited
+        } else if self.timeout.is_none() && changes_nothing(&self.agent, &self.action) {
+            Recipients::Queried(guess)
+        } else {
+            Recipients::Named(guess)
+        }
     }
 
     fn call<'a>(&self, plan: &'a Plan, nodes: Option<&'a [Identity]>, client: &Client) -> Call<'a> {

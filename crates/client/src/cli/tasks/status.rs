@@ -91,7 +91,7 @@ impl StatusArgs {
         let recipients = if found.have_answered {
             Recipients::Awaited
         } else {
-            Recipients::Named(Guess::AtTimeout)
+            Recipients::Queried(Guess::AtTimeout)
         };
         let mut outcomes =
             tasks::look_at(recipients, session.client, &self.id, collective, nodes, &mut trouble)

@@ -244,3 +244,16 @@ async fn site_that_has_left_during_a_request_may_still_run_it() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn query_gives_up_only_on_a_node_that_its_region_lists_as_offline() {
+    let (site, _) = with_offline_nodes().await;
+    site.lists.set(&["slow.far.us"], Absence::Silent);
+    for (node, is_awaited) in [("off.far.us", false), ("slow.far.us", true)] {
+        let line = format!("req package status package=x -I a -I {node}");
+
+        let (ended, took) = timed(&site, &line).await;
+
+        assert_eq!((ended.code(), took > TIMEOUT), (2, is_awaited), "{took:?}, {ended:#?}");
+    }
+}
