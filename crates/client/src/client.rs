@@ -41,6 +41,8 @@ pub struct Client {
     /// `None` if commands neither leave out nodes nor store those that they have asked.
     pub(crate) job_settings: Option<JobSettings>,
     pub(crate) stores_unnamed_jobs: bool,
+    /// The batch size that the configuration sets for `mco`.
+    pub(crate) ignored_batch_size: Option<u64>,
     /// The job to which the current requests belong.
     pub(crate) job: Job,
     pub(crate) allow_missing_regions: Vec<String>,
@@ -77,6 +79,7 @@ impl Client {
             allow_missing_regions,
             ask_gateways,
             stores_unnamed_jobs,
+            ignored_batch_size,
             ..
         } = profile.into();
         let regions = Regions::default();
@@ -89,6 +92,7 @@ impl Client {
             has_asked_gateways: false,
             job_settings: None,
             stores_unnamed_jobs,
+            ignored_batch_size,
             job: Job::default(),
             is_strict: false,
             allow_missing_regions,

@@ -3,6 +3,7 @@
 mod first;
 mod lists;
 mod named;
+mod notes;
 mod revisit;
 mod search;
 mod selection;

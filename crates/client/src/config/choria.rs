@@ -99,6 +99,10 @@ impl Reader<'_> {
             colour: settings.boolean("color", true),
             sources: SourceSettings::of_choria(settings, config.tls.as_ref(), self.environment),
             ignored_lines: settings.ignored_lines().to_vec(),
+            ignored_batch_size: settings
+                .text("default_batch_size")
+                .and_then(|size| size.parse().ok())
+                .filter(|size| *size > 0),
             config,
         };
         if self.settings.problems.is_empty() { Ok(profile) } else { Err(self.settings.problems) }

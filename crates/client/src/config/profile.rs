@@ -47,6 +47,8 @@ pub struct Profile {
     /// The lines of Choria's files that are neither a setting nor a comment, each as file and line
     /// number. They are ignored, as in Choria.
     pub ignored_lines: Vec<(PathBuf, usize)>,
+    /// The value of `default_batch_size`, which only `mco` applies. `None` if it does not turn batches on.
+    pub ignored_batch_size: Option<u64>,
 }
 
 /// The setting for the question to the gateways on the client's broker: which regions got a request?
@@ -79,6 +81,7 @@ impl From<Config> for Profile {
             colour: true,
             sources: SourceSettings::default(),
             ignored_lines: Vec::new(),
+            ignored_batch_size: None,
         }
     }
 }
@@ -137,6 +140,7 @@ impl Profile {
             legacy_certificates: self.legacy_certificates,
             sources: self.sources.clone(),
             ignored_lines: self.ignored_lines.clone(),
+            ignored_batch_size: self.ignored_batch_size,
             ..Self::from(self.config.clone())
         };
         if self == plain {

@@ -12,6 +12,7 @@ mod identity;
 mod listed;
 mod missed;
 mod named;
+mod notes;
 mod observing;
 mod offline;
 mod piped;

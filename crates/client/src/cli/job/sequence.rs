@@ -13,7 +13,7 @@ use antiphon_wire::Identity;
 
 use super::first::FirstJob;
 use super::search::select;
-use super::{begin, open_after, store};
+use super::{begin, notes, open_after, store};
 use crate::cli::discovery::{DiscoveryMethod, Found};
 use crate::cli::session::Session;
 use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
@@ -118,6 +118,10 @@ impl JobRunPlan<'_> {
 
         let mut chosen = ChosenNodes::default();
         if !open.job.can_skip_search() {
+            // This precedes the discovery, so that the user can still interrupt the command.
+            if !is_harmless {
+                notes::ignored_batch_size(batch, session);
+            }
             let method = discovery.for_job(method, &open.job, session.client, wanted).await?;
             chosen = Box::pin(steps.find_nodes(method, session)).await?;
             let purpose = discovery.purpose(session.client, wanted);

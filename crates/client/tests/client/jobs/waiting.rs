@@ -34,11 +34,7 @@ impl Site {
 
     /// Runs a command line as at a terminal.
     pub(super) async fn watch(&self, line: &str) -> Ended {
-        let home = self.home.path().to_str().unwrap();
-        let variables =
-            [("HOME", home), ("TERM", "xterm")].map(|(a, b)| (a.to_owned(), b.to_owned()));
-        let environment = antiphon_client::Environment::new(variables, self.home.path().to_owned());
-        run_in(&mut self.client(&[]).await, line, environment).await
+        run_in(&mut self.client(&[]).await, line, self.terminal()).await
     }
 }
 
