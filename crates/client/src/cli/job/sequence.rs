@@ -36,6 +36,8 @@ pub(in crate::cli) struct JobRunPlan<'a> {
     pub(in crate::cli) is_stored: bool,
     /// True if the requests change nothing, so that the user can simply repeat them.
     pub(in crate::cli) is_harmless: bool,
+    /// True if the output has a form from which another command can read the nodes.
+    pub(in crate::cli) is_pipeable: bool,
 }
 
 /// The nodes of one run.
@@ -101,6 +103,7 @@ impl JobRunPlan<'_> {
             acting,
             is_stored,
             is_harmless,
+            is_pipeable,
         } = self;
         Box::pin(method.check_list_for_job(wanted, session)).await?;
         let mut first = Box::pin(FirstJob::read(&work, wanted, session)).await?;
@@ -154,6 +157,9 @@ impl JobRunPlan<'_> {
         let result = Box::pin(steps.send_action_and_print_results(&mut chosen, session)).await;
         let job = std::mem::take(&mut session.client.job);
 
+        if is_pipeable && let Some(note) = notes::earlier_nodes(&job, session.console) {
+            session.note(&note);
+        }
         warning.iter().for_each(|line| session.console.say(line));
         let offer = if is_harmless {
             Offer::Never

@@ -236,6 +236,7 @@ impl RunArgs {
             acting: Acting::Task(run.id.request_id().clone()),
             is_stored: true,
             is_harmless: false,
+            is_pipeable: self.format.is_document(),
         };
         let steps = TaskSteps { args: self, plan, run: &run, wanted: &wanted };
         let exit = sequence.run(&steps, session).await;

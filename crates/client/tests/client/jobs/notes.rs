@@ -40,3 +40,20 @@ async fn batch_size_of_mco_is_mentioned_before_an_unbatched_change() {
         assert_eq!((ended.code(), ended.err.contains("add --batch 20")), (0, is_noted), "{line}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn later_run_counts_the_done_nodes_that_its_output_leaves_out() {
+    const NOTE: &str =
+        "leaves out 2 nodes done in earlier runs; once the job has ended, --from-job x";
+    for format in ["-j", "--senders"] {
+        let (site, _us) = Site::with_puppet().await;
+        let line = format!("req puppet runonce --wait --np --job x {format}");
+
+        let first = site.watch(&format!("{line} --limit 2")).await;
+        let second = site.watch(&line).await;
+        let unwatched = site.run_with_options(&line).await;
+
+        assert!(second.err.contains(NOTE), "{second:#?}");
+        assert!(!format!("{}{}", first.err, unwatched.err).contains("--from-job"));
+    }
+}
