@@ -5,6 +5,7 @@ mod cron;
 mod grouped;
 mod missed;
 mod named;
+mod pipeline;
 mod reboot;
 mod signals;
 mod thaw;
