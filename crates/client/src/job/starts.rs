@@ -154,3 +154,21 @@ impl Job {
         self.note_message(node, &message);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_starts_keep_their_meaning() {
+        // The first is as 0.9.0 has written it.
+        let run = r#"{"sent_ms":1799088772392,"acceptance":{"initiated_at":1799088772,"splay_seconds":0}}"#;
+        let command = r#"{"sent_ms":1799088772392,"acceptance":{"handle":"h"},"last_reply_ms":1799088773000}"#;
+
+        let starts = [run, command].map(|text| serde_json::from_str::<Start>(text).unwrap());
+
+        assert!(matches!(starts[0].acceptance, Some(Acceptance::PuppetRun(_))));
+        assert!(matches!(starts[1].acceptance, Some(Acceptance::Command { .. })));
+        assert_eq!(starts.map(|start| serde_json::to_string(&start).unwrap()), [run, command]);
+    }
+}

@@ -14,9 +14,11 @@ use data_encoding::{BASE64, HEXLOWER};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
+use tokio::sync::mpsc;
 use tokio_rustls::TlsAcceptor;
 
-use crate::support::{Written, config, config_v2, vectors};
+use crate::puppet_nodes::{puppet_node, runs};
+use crate::support::{Log, Written, client, config, config_v2, memory, node, vectors};
 
 fn refused(config: &Config) -> String {
     let error = Signer::new(config).err().unwrap();
@@ -101,21 +103,26 @@ pub(crate) trait Parse: clap::Args {
 impl Parse for PingArgs {}
 impl Parse for ReqArgs {}
 
-/// Starts an AAA service that sends one response over TLS. Returns its URL, and the request that it
-/// will receive.
-async fn service(answer: fn(&Value) -> Value) -> (String, tokio::task::JoinHandle<Value>) {
+/// Starts an AAA service that responds over TLS. Returns its URL, and the requests that it receives.
+async fn service(answer: fn(&Value) -> Value) -> (String, mpsc::UnboundedReceiver<Value>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://localhost:{}/choria/v1/sign", listener.local_addr().unwrap().port());
     let acceptor = acceptor();
-    let asked = tokio::spawn(async move {
-        let (tcp, _) = listener.accept().await.unwrap();
-        let mut stream = acceptor.accept(tcp).await.unwrap();
-        let body = read_request(&mut stream).await;
-        let answer = answer(&body).to_string();
-        let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", answer.len());
-        stream.write_all(format!("{head}{answer}").as_bytes()).await.unwrap();
-        stream.shutdown().await.unwrap();
-        body
+    let (requests, asked) = mpsc::unbounded_channel();
+    tokio::spawn(async move {
+        loop {
+            let (tcp, _) = listener.accept().await.unwrap();
+            let mut stream = acceptor.accept(tcp).await.unwrap();
+            let body = read_request(&mut stream).await;
+            let answer = answer(&body).to_string();
+            let head = format!(
+                "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
+                answer.len()
+            );
+            stream.write_all(format!("{head}{answer}").as_bytes()).await.unwrap();
+            stream.shutdown().await.unwrap();
+            requests.send(body).unwrap();
+        }
     });
     (url, asked)
 }
@@ -173,14 +180,14 @@ fn sign_v2_without_signer(_: &Value) -> Value {
 
 #[tokio::test]
 async fn an_aaa_service_signs_for_a_v1_client() {
-    let (url, asked) = service(sign_v1).await;
+    let (url, mut asked) = service(sign_v1).await;
     let signer = Signer::new(&remote(url, config())).unwrap();
 
     let secure: Value =
         serde_json::from_slice(&signer.secure(b"{\"a\":1}").await.unwrap()).unwrap();
 
     assert_eq!(secure["message"], "{\"a\":1}");
-    let asked = asked.await.unwrap();
+    let asked = asked.recv().await.unwrap();
     let keys = vectors().join("keys");
     let token = std::fs::read_to_string(keys.join("v2-alice.jwt")).unwrap();
     assert_eq!(asked["token"], token.trim());
@@ -225,4 +232,30 @@ async fn an_aaa_service_that_is_not_there_is_named() {
 
     let bad = Signer::new(&remote("ftp://aaa".into(), config())).err().unwrap();
     assert!(matches!(bad, SignerError::RemoteUrl { .. }), "{bad}");
+}
+
+#[tokio::test]
+async fn rollout_starts_its_nodes_if_an_aaa_service_refuses_the_ping() {
+    let (url, _asked) = service(|asked| {
+        let request = BASE64.decode(asked["request"].as_str().unwrap().as_bytes()).unwrap();
+        let is_ping = String::from_utf8(request).unwrap().contains(r#""agent":"discovery""#);
+        let secure = json!({"protocol": "io.choria.protocol.v2.secure_request", "request": asked["request"],
+            "signature": "cw==", "caller": "theirs", "signer": "the delegator"});
+        let signed = json!({"secure_request": BASE64.encode(secure.to_string().as_bytes())});
+        if is_ping { json!({"error": "no pings"}) } else { signed }
+    })
+    .await;
+    let (broker, list) = (memory(), tempfile::NamedTempFile::new().unwrap());
+    std::fs::write(&list, "a\n").unwrap();
+    node(broker.connect("a"), "a", puppet_node, &Log::default()).await;
+    let mut client =
+        client(remote(url, config_v2()), broker.connect("alice"), &Default::default()).await;
+    let line = format!(
+        "req shell run command=x --wait --batch 1 --timeout 20 --nodes {}",
+        list.path().display()
+    );
+
+    let ended = crate::grouping::run_in(&mut client, &line, Environment::default()).await;
+
+    assert_eq!((ended.code(), runs(["a"])), (0, [1]), "{ended:?}");
 }
