@@ -117,6 +117,20 @@ async fn puppet_runs_with_utf8_and_a_log_of_its_own_level() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn commands_have_a_locale_even_if_the_node_has_none() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let own = std::env::var("LANG").ok().filter(|name| !["", "C", "POSIX"].contains(&&**name));
+    let user = std::process::Command::new("id").arg("-un").output().unwrap().stdout;
+    let user = String::from_utf8(user).unwrap();
+    let command = "printf %s \"$LANG\"";
+    for inputs in [json!({"command": command}), json!({"command": command, "user": user.trim()})] {
+        let answer = machine.call("shell", "run", inputs).await;
+        assert_eq!(answer["data"]["stdout"], own.as_deref().unwrap_or("C.UTF-8"), "{answer}");
+    }
+    machine.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_without_a_run_of_puppet_reports_zeros() {
     let mut machine = Machine::start(REAL, &[]).await;
     let answer = machine.call("puppet", "last_run_summary", json!({})).await;

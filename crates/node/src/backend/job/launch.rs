@@ -13,6 +13,7 @@ use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
 use super::User;
+use crate::backend::UTF8_LOCALE;
 
 const SHELL: &str = "/bin/sh";
 
@@ -104,6 +105,7 @@ impl Job {
             .arg(&self.folder)
             .args(&self.program)
             .env("PATH", node_path())
+            .envs(default_locale())
             .envs(self.environment)
             .current_dir("/")
             .stdin(Stdio::from(self.lock))
@@ -156,7 +158,14 @@ pub(crate) fn node_path() -> OsString {
 }
 
 fn is_locale(name: &OsString) -> bool {
-    name.to_str().is_some_and(|name| name.starts_with("LC_"))
+    name.to_str().is_some_and(|name| name.starts_with("LC_") || name == "LANG")
+}
+
+/// Returns the variable that gives programs UTF-8 if the node was started without a locale, as services
+/// often are. The variables `LC_*` take precedence over it.
+fn default_locale() -> Option<(&'static str, &'static str)> {
+    let language = std::env::var("LANG").unwrap_or_default();
+    matches!(language.as_str(), "" | "C" | "POSIX").then_some(("LANG", UTF8_LOCALE))
 }
 
 #[cfg(test)]
