@@ -1,6 +1,6 @@
 //! Finds the reason in the output of a program that has failed.
 
-use antiphon_text::printable::{clean, cut};
+use antiphon_text::printable::cut;
 
 use super::Output;
 
@@ -54,7 +54,7 @@ fn last_lines(text: &str, count: usize) -> Vec<&str> {
 }
 
 fn shortened(line: &str) -> String {
-    cut(&clean(line), LINE_CHARACTERS_MAX)
+    cut(line, LINE_CHARACTERS_MAX)
 }
 
 #[cfg(test)]

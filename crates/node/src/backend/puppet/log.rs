@@ -31,6 +31,7 @@ const ERRORS_MAX: usize = 100;
 const CHANGES_MAX: usize = 200;
 /// The limit for the message of a line, and for its source. The rest is cut off.
 const TEXT_BYTES_MAX: usize = 1000;
+const ESCAPE: &str = "\u{1b}";
 
 /// The selected lines of a run's log, and its end.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -185,9 +186,11 @@ fn unix_seconds(text: &str) -> Option<u64> {
 /// Cuts a long text. One with several lines keeps its end too, because Puppet quotes a journal or the
 /// output of a program, where the cause comes last.
 fn shortened(text: &str) -> String {
-    let text = clean(text.strip_suffix('\n').unwrap_or(text));
+    // A client can remove an exec's colours only if their sequences are whole.
+    let pieces = text.strip_suffix('\n').unwrap_or(text).split(ESCAPE);
+    let text = pieces.map(clean).collect::<Vec<_>>().join(ESCAPE);
     if text.len() <= TEXT_BYTES_MAX {
-        return text.into_owned();
+        return text;
     }
     let start_bytes = text.find('\n').map_or(TEXT_BYTES_MAX, |at| (at + 1).min(TEXT_BYTES_MAX));
     let (start, _) = text.split_at(text.floor_char_boundary(start_bytes));
@@ -333,6 +336,11 @@ metrics: [ this part is never parsed
             error.starts_with("start failed\n…") && error.ends_with("\nport in use"),
             "{error}"
         );
+    }
+
+    #[test]
+    fn colours_stay_whole_and_other_control_characters_are_replaced() {
+        assert_eq!(shortened("\u{1b}[31mno\u{7}"), "\u{1b}[31mno\u{fffd}");
     }
 
     #[test]
