@@ -19,9 +19,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{Caller, Fabric, Peer};
 
-/// The number of requests that are signed in advance. More would be old when they leave, and nodes
-/// reject requests that are older than a minute. With fewer, signing could limit the rate.
-const AHEAD: usize = 256;
+/// The time for which requests are signed in advance, so that signing does not limit the rate. It is
+/// short, because a busy machine sends more slowly, and nodes reject requests that are older than a minute.
+const AHEAD: Duration = Duration::from_secs(2);
+/// The limit for the requests that are signed in advance.
+const AHEAD_MAX: usize = 256;
 /// The time to wait for one answer. The end of a load is found by counting such waits and not by
 /// the clock, because a machine that stood still meanwhile has not waited.
 const LOOK: Duration = Duration::from_millis(100);
@@ -74,7 +76,7 @@ impl Load {
         let client = Peer::connect(lab, region).await;
         let stop = CancellationToken::new();
         let tick = Duration::from_secs(1) / rate;
-        let publishing = tokio::spawn(publish(client, sign(lab, region), tick, stop.clone()));
+        let publishing = tokio::spawn(publish(client, sign(lab, region, tick), tick, stop.clone()));
         Self { stop, task: tokio::spawn(listen(listener, publishing, nodes)) }
     }
 
@@ -88,10 +90,12 @@ impl Load {
     }
 }
 
-/// Signs requests on a thread of its own, until the receiver is dropped.
-pub(crate) fn sign(lab: &Lab, region: &str) -> mpsc::Receiver<(Bytes, String)> {
+/// Signs requests on a thread of its own, until the receiver is dropped. `every` is the time between two
+/// requests.
+pub(crate) fn sign(lab: &Lab, region: &str, every: Duration) -> mpsc::Receiver<(Bytes, String)> {
     let caller = Caller::of(lab, region);
-    let (ahead, requests) = mpsc::channel(AHEAD);
+    let count = usize::try_from(AHEAD.as_nanos() / every.as_nanos()).unwrap_or(AHEAD_MAX);
+    let (ahead, requests) = mpsc::channel(count.clamp(1, AHEAD_MAX));
     std::thread::spawn(move || {
         while ahead.blocking_send(caller.ping(NEXT.fetch_add(1, Ordering::Relaxed))).is_ok() {}
     });

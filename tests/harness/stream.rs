@@ -77,7 +77,8 @@ impl Stream {
         listener.subscribe("mcollective.reply.>").await;
         let client = Peer::connect(lab, region).await;
         let stop = CancellationToken::new();
-        let publishing = tokio::spawn(publish(client, sign(lab, region), every, stop.clone()));
+        let publishing =
+            tokio::spawn(publish(client, sign(lab, region, every), every, stop.clone()));
         Self { stop, task: tokio::spawn(listen(listener, publishing)) }
     }
 

@@ -80,8 +80,8 @@ async fn the_next_registration_replaces_what_an_unreachable_region_missed() {
     let relays: Vec<&Relay> =
         ["eu", "ap"].iter().flat_map(|region| fabric.lab.link_relays(region, "us")).collect();
     let mut nodes = Peer::connect(&fabric.lab, "eu").await;
-    // At the usual rate, a busy machine has no time left to open the links again.
-    let requests = Stream::begin_every(Duration::from_millis(100), &fabric.lab, "eu").await;
+    // At a higher rate, a busy machine has no time left to open the links again, or to keep them up.
+    let requests = Stream::begin_every(Duration::from_millis(250), &fabric.lab, "eu").await;
     let cut = Instant::now();
     relays.iter().for_each(|relay| relay.cut());
     until_cut_off(&fabric).await;

@@ -3,7 +3,7 @@
 use std::{fs, process::Stdio, time::Duration};
 
 use antiphon_lab::wait;
-use antiphon_tests::{Fabric, program};
+use antiphon_tests::{Fabric, MACHINE, program};
 use futures_util::future::join_all;
 use serde_json::{Deserializer, Value};
 use tokio::{
@@ -153,6 +153,8 @@ async fn console(fabric: &Fabric) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_has_the_whole_result_or_names_what_is_missing() {
+    // Twelve commands at a time must each find their nodes within five seconds.
+    let _alone = MACHINE.reserve().await;
     let mut fabric = Fabric::up(|options| {
         (options.regions, options.nodes) = (2, 1);
         options.gateway_settings = toml::from_str(SETTINGS).unwrap();
