@@ -167,7 +167,7 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
         (
             &["req"],
             option(RUN_TIMEOUT, "DURATION").value_parser(duration).requires(WAIT).help(
-                "How long a Puppet run or a command may take before its result is unknown, and how long to wait for a node that is busy with another run. It kills nothing [default: 30m]",
+                "How long a Puppet run or a command may take before its result is unknown, and how long to wait for a node that is busy with another run. It kills nothing. For shell run, the input timeout= takes its place [default: 30m]",
             ),
         ),
         (&["req"], group.clone().conflicts_with_all(without_table)),

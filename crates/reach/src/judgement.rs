@@ -48,8 +48,7 @@ struct Row {
     /// True if it is local, and its gateways only observe the collective.
     is_observed: bool,
     access: Access,
-    /// The reason for which a gateway has dropped the request, or one of its messages.
-    drop_reason: Option<String>,
+    delivery: Option<Delivery>,
     /// All doubts. The first of each stage decides.
     doubts: BTreeMap<Stage, Vec<Doubt>>,
     /// The remedies for the first doubt about the request, and about its companion.
@@ -248,16 +247,7 @@ impl Row {
             is_local: report.is_local,
             is_observed: evidence.region.is_observed,
             access: Access::of(report),
-            drop_reason: match &report.delivery {
-                Some(Delivery::Dropped(reason) | Delivery::Refused(reason)) => Some(reason.clone()),
-                Some(
-                    Delivery::NotNeeded
-                    | Delivery::Confirmed
-                    | Delivery::Pending
-                    | Delivery::InDoubt,
-                )
-                | None => None,
-            },
+            delivery: report.delivery.clone(),
             federation: report.federation.clone(),
             ..Self::default()
         };

@@ -13,10 +13,19 @@ use crate::discovery::ANSWERS_MAX;
 /// The regions that a request has not reached, although they are reachable.
 #[derive(Debug, Default)]
 pub(crate) struct Denials {
-    /// The regions from which a policy has kept it.
-    pub(crate) denied: BTreeSet<String>,
+    /// The regions for which a gateway has dropped it, because a policy denies it.
+    pub(crate) dropped: BTreeSet<String>,
+    /// The regions from which an export rule keeps such requests now. The rule may be newer than the request.
+    pub(crate) excluded: BTreeSet<String>,
     /// The regions from which a rate limit has kept some of its messages.
     pub(crate) limited: BTreeSet<String>,
+}
+
+impl Denials {
+    /// Returns the regions from which a policy keeps such requests.
+    pub(crate) fn denied(&self) -> BTreeSet<String> {
+        &self.dropped | &self.excluded
+    }
 }
 
 /// Returns the denials of a `request` that serves some `work`. It waits for no receipts. Adds other events to
@@ -47,7 +56,8 @@ pub(crate) async fn denials(
         excluded = &excluded - &routes.excluded_regions();
     }
     Ok(Denials {
-        denied: &excluded | &judgement.denying_regions(),
+        dropped: judgement.denying_regions(),
+        excluded,
         limited: judgement.limiting_regions(),
     })
 }

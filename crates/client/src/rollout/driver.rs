@@ -50,8 +50,8 @@ pub(crate) struct Driver<'a> {
     clock: (Duration, Instant),
     /// The requests that wait for replies. Limit: one start for each node, and the pings and polls of one timeout.
     open: BTreeMap<SubscriptionId, OpenRequest>,
-    /// The pings that could not be published, each with its time. They time out like any other.
-    unsent_pings: VecDeque<(Duration, Vec<Identity>)>,
+    /// The last time at which the connection to the broker may have lost messages.
+    disturbed_at: Duration,
     /// The nodes that the next step may start.
     starting: Vec<Identity>,
     /// False until the first nodes have started, for which the discovery has just shown the routes.
@@ -110,7 +110,7 @@ impl<'a> Driver<'a> {
             routes: None,
             clock: (now, Instant::now()),
             open: BTreeMap::new(),
-            unsent_pings: VecDeque::new(),
+            disturbed_at: Duration::ZERO,
             starting: Vec::new(),
             has_started: false,
             lost_poll: None,
@@ -203,7 +203,7 @@ impl<'a> Driver<'a> {
             self.interrupted_until.get_or_insert(self.now() + ACCEPTANCE_WAIT);
         } else {
             self.start_nodes(client).await?;
-            self.send_pings(client).await;
+            self.send_pings(client).await?;
             self.send_polls(client).await;
         }
         let until = Instant::now() + STEP;
@@ -262,7 +262,7 @@ impl<'a> Driver<'a> {
         Ok(routable)
     }
 
-    async fn send_pings(&mut self, client: &mut Client) {
+    async fn send_pings(&mut self, client: &mut Client) -> Result<(), ExchangeError> {
         let now = self.now();
         let nodes = self.window.take_pings(now);
         for (collective, nodes) in self.by_collective(nodes) {
@@ -272,12 +272,10 @@ impl<'a> Driver<'a> {
                 Err(ExchangeError::Request(_)) => {
                     nodes.iter().for_each(|node| self.window.start_without_ping(node));
                 }
-                Err(error) => {
-                    self.warn(one_line(&error));
-                    self.unsent_pings.push_back((now, nodes));
-                }
+                Err(error) => return Err(error),
             }
         }
+        Ok(())
     }
 
     async fn send_polls(&mut self, client: &mut Client) {

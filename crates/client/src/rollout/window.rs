@@ -151,6 +151,16 @@ impl Window {
         self.nodes.iter().filter(move |(_, node)| blocks && node.holds_slot).map(|(name, _)| name)
     }
 
+    /// Returns the nodes that were at work when they were last polled, and whose slots no time limit frees.
+    pub(crate) fn outlasting(&self) -> impl Iterator<Item = &Identity> {
+        let outlasts = |node: &Node| {
+            let Phase::Followed { watch, .. } = &node.phase else { return false };
+            (node.result.is_none() || node.is_overdue)
+                && watch.may_be_at_work(Duration::MAX, &self.settings)
+        };
+        self.nodes.iter().filter(move |(_, node)| outlasts(node)).map(|(name, _)| name)
+    }
+
     /// Starts no further node. The nodes at work are still followed.
     pub(crate) fn close(&mut self) {
         self.is_closed = true;
@@ -160,7 +170,10 @@ impl Window {
     pub(crate) fn results(&self) -> impl Iterator<Item = (&Identity, Cow<'_, WorkResult>)> {
         self.nodes.iter().filter_map(|(name, node)| {
             let so_far = || match &node.phase {
-                Phase::Sent => Some(WorkResult::new(ResultKind::Unknown, NO_REPLY)),
+                Phase::Sent => Some(WorkResult::new(
+                    ResultKind::Unknown,
+                    "ended before the reply to the request",
+                )),
                 Phase::Followed { watch, .. } => {
                     Some(watch.result(ResultKind::Running, "still running"))
                 }
@@ -169,7 +182,6 @@ impl Window {
                 | Phase::Ready
                 | Phase::Missed
                 | Phase::Untraceable
-                | Phase::Overdue
                 | Phase::Over => None,
             };
             Some((
@@ -202,7 +214,7 @@ impl Window {
             self.on_timer(&name, now);
         }
         while let Some((_, name)) = self.indexes.awaited.first().filter(is_due).cloned() {
-            self.stop_awaiting(&name);
+            self.update(&name, |node| node.awaited_until = None);
         }
         while self.resting_slots.front().is_some_and(|until| *until <= now) {
             self.resting_slots.pop_front();
@@ -278,7 +290,7 @@ impl Window {
                 self.on_lost_poll(name, "got no reply", polled_at, now);
             }
             // Without its timer, a waiting node is back in the queue.
-            Some(Phase::Waiting | Phase::Missed | Phase::Overdue | Phase::Over) | None => {}
+            Some(Phase::Waiting | Phase::Missed | Phase::Over) | None => {}
         }
     }
 

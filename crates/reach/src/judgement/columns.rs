@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_text::printable::clean_line;
 use antiphon_wire::Cluster;
-use antiphon_wire::reach::Unasked;
+use antiphon_wire::reach::{Delivery, Unasked};
 
 use super::{Access, Judgement, Role, Row, Stage};
 use crate::doubt::{Doubt, DoubtRemedy};
@@ -83,19 +83,24 @@ impl Judgement {
         self.regions(|row| row.role == Role::Excluded)
     }
 
-    /// Returns the regions from which a gateway has kept the request, because a policy denies it.
+    /// Returns the regions for which a gateway has dropped the request, because a policy denies it.
     pub fn denying_regions(&self) -> BTreeSet<String> {
-        self.dropping_regions(&["policy-export", "policy-accept", "policy-transit"])
+        const REASONS: [&str; 3] = ["policy-export", "policy-accept", "policy-transit"];
+        self.regions(|row| {
+            matches!(&row.delivery, Some(Delivery::Dropped(reason)) if REASONS.contains(&&**reason))
+        })
     }
 
-    /// Returns the regions from which a gateway has kept messages of the request, because there were too
+    /// Returns the regions from which a gateway may have kept messages of the request, because there were too
     /// many, or because it could not verify their caller.
     pub fn limiting_regions(&self) -> BTreeSet<String> {
-        self.dropping_regions(&["rate-limited", "verifier-busy", "caller-unproved"])
-    }
-
-    fn dropping_regions(&self, reasons: &[&str]) -> BTreeSet<String> {
-        self.regions(|row| row.drop_reason.as_deref().is_some_and(|it| reasons.contains(&it)))
+        const REASONS: [&str; 3] = ["rate-limited", "verifier-busy", "caller-unproved"];
+        self.regions(|row| {
+            let Some(Delivery::Dropped(reason) | Delivery::Refused(reason)) = &row.delivery else {
+                return false;
+            };
+            REASONS.contains(&&**reason)
+        })
     }
 
     /// Returns the known regions to which no gateway sends the request, each with the reason.

@@ -99,6 +99,11 @@ impl PlaybookError {
                             "to repeat or skip that step on these nodes, add --after-crash again or --after-crash skip to: antiphon playbook resume {run}"
                         )
                     }
+                    DriveError::StillRunning { .. } => {
+                        format!(
+                            "to wait for it again, and then continue: antiphon playbook resume {run}"
+                        )
+                    }
                     DriveError::Store(_)
                     | DriveError::Journal(_)
                     | DriveError::Exchange(_)

@@ -34,6 +34,15 @@ pub enum DriveError {
         /// The nodes.
         nodes: String,
     },
+    /// A command has outlasted the timeout of its step. Neither an `undo` nor a further node may begin while it
+    /// runs, and only a resumed run can still fetch its result.
+    #[error("{step} is still running on {nodes} after its timeout")]
+    StillRunning {
+        /// The step.
+        step: String,
+        /// The nodes.
+        nodes: String,
+    },
     /// A step needs confirmation, but no user can be asked.
     #[error("cannot ask without a terminal: {question}?")]
     NobodyToAsk {

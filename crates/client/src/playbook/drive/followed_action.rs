@@ -21,7 +21,10 @@ use crate::rollout::{
     self, Change, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, Window,
     WorkResult,
 };
+use crate::text::some_nodes;
 
+/// The maximum number of nodes to name in an error.
+const NAMED: usize = 10;
 /// The time before the step's timeout at which the remaining nodes get their results. At the timeout itself,
 /// the state machine would only know that they have not answered.
 const LAST_MOMENT: Duration = Duration::from_millis(300);
@@ -137,6 +140,10 @@ impl Driver {
         // The run is interrupted, so that `resume` can still fetch the missing results.
         if let Some(error) = end.error {
             return Err(error.into());
+        }
+        let nodes = some_nodes(end.window.outlasting().map(Identity::as_str), NAMED);
+        if !nodes.is_empty() && !self.is_stopping {
+            return Err(DriveError::StillRunning { step: asked.step.to_string(), nodes });
         }
         for (node, answer) in last_answers(&end.window, self.is_stopping) {
             self.enter(asked.id, node, answer, watcher)?;

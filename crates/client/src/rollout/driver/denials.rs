@@ -7,7 +7,7 @@
 //! |---|---|---|
 //! | ping | the node is absent | the node starts without a ping; also if a rate limit has dropped it |
 //! | start | the result is unknown, and the node keeps its slot | the node has not run |
-//! | poll | the command waits for the node | the command does not wait |
+//! | poll | the command waits for the node | the result is unknown, and the node is polled no more |
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -26,7 +26,7 @@ use crate::reach::{Denials, denials};
 const START_EXAMINED_AFTER: Duration = Duration::from_secs(10);
 /// The shortest time between two questions about polls, of which a lost region leaves many unanswered.
 const POLL_QUESTION_PAUSE: Duration = Duration::from_secs(10);
-/// The reason for a node whose start a gateway has dropped.
+/// The reason for a request that a gateway has dropped.
 const DENIED: &str = "denied by the policy of a gateway";
 
 /// The knowledge about regions that get no polls.
@@ -46,11 +46,6 @@ impl Driver<'_> {
     ) -> Result<(), ExchangeError> {
         let ping_timeout = self.window.settings().ping_timeout;
         let reply_timeout = self.window.settings().reply_timeout;
-        while let Some((sent_at, nodes)) =
-            self.unsent_pings.pop_front_if(|(at, _)| at.saturating_add(ping_timeout) <= read_until)
-        {
-            self.on_ignored_ping(&nodes, sent_at, &Denials::default(), client);
-        }
         let is_due = |request: &OpenRequest| {
             let patience = match request.purpose {
                 Purpose::Ping => ping_timeout,
@@ -92,20 +87,27 @@ impl Driver<'_> {
             client.region(node.as_str()).is_some_and(|region| regions.contains(region))
         };
         match purpose {
+            // The client itself has lost its connection, so the silence shows nothing about the nodes.
+            Purpose::Ping if self.disturbed_at >= sent_at => {
+                nodes.retain(|node| self.window.awaits_pong(node, sent_at));
+                nodes.iter().for_each(|node| self.window.ping_again(node));
+            }
             Purpose::Ping => self.on_ignored_ping(&nodes, sent_at, &denials, client),
             Purpose::Start => {
-                for node in nodes.into_iter().filter(|node| is_in(&denials.denied, node)) {
+                // An export rule proves nothing here, because it may have come while the node was at work.
+                for node in nodes.into_iter().filter(|node| is_in(&denials.dropped, node)) {
                     self.window.skip(&node, DENIED, self.now());
                     self.denied.insert(node);
                 }
             }
-            Purpose::Poll(_) => {
+            Purpose::Poll(poll) => {
                 if passes_gateway {
                     self.denied_polls.next_question_at = sent_at + POLL_QUESTION_PAUSE;
-                    self.denied_polls.regions.extend(denials.denied);
+                    self.denied_polls.regions.extend(denials.denied());
                 }
                 nodes.retain(|node| is_in(&self.denied_polls.regions, node));
-                nodes.iter().for_each(|node| self.window.stop_awaiting(node));
+                let message = format!("{} {} was {DENIED}", self.requests.agent, poll.action);
+                nodes.iter().for_each(|node| self.window.on_denied_poll(node, &message));
             }
         }
         Ok(())
@@ -118,7 +120,7 @@ impl Driver<'_> {
         denials: &Denials,
         client: &Client,
     ) {
-        let closed = &denials.denied | &denials.limited;
+        let closed = &denials.denied() | &denials.limited;
         for node in nodes {
             if !self.window.awaits_pong(node, sent_at) {
                 continue;
@@ -158,7 +160,10 @@ impl Driver<'_> {
         deferred.into_iter().for_each(|event| self.on_event(event, client));
         match denials {
             // The broker is away, which explains the silence.
-            Err(ExchangeError::Connection(_)) => Ok(Denials::default()),
+            Err(ExchangeError::Connection(_)) => {
+                self.disturbed_at = self.now();
+                Ok(Denials::default())
+            }
             result => result,
         }
     }

@@ -125,7 +125,7 @@ impl Driver<'_> {
                     }
                 }
                 // The broker is away. The request times out, and the adapter reconnects.
-                Err(error @ ConnectionError::Refused { .. }) => self.warn(one_line(&error)),
+                Err(error @ ConnectionError::Refused { .. }) => self.on_trouble(one_line(&error)),
                 Err(error) => return Err(error.into()),
             }
         }
@@ -145,9 +145,14 @@ impl Driver<'_> {
                     }
                 }
             }
-            ConnectionEvent::Trouble(trouble) => self.warn(trouble),
+            ConnectionEvent::Trouble(trouble) => self.on_trouble(trouble),
             ConnectionEvent::QuestionDenied => {}
         }
+    }
+
+    fn on_trouble(&mut self, trouble: String) {
+        self.disturbed_at = self.now();
+        self.warn(trouble);
     }
 
     fn on_reply(&mut self, subscription: SubscriptionId, transport: &Transport, client: &Client) {

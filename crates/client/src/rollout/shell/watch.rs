@@ -41,6 +41,8 @@ pub(super) struct CommandWatch {
     sent_at: Duration,
     handle: String,
     stage: Stage,
+    /// True if the latest reply has shown the command running beyond its time limit.
+    is_overdue: bool,
     failed_polls: u8,
     failed_lists: u8,
 }
@@ -58,7 +60,14 @@ enum Stage {
 
 impl CommandWatch {
     pub(super) fn new(sent_at: Duration, handle: String) -> Self {
-        Self { sent_at, handle, stage: Stage::Status, failed_polls: 0, failed_lists: 0 }
+        Self {
+            sent_at,
+            handle,
+            stage: Stage::Status,
+            is_overdue: false,
+            failed_polls: 0,
+            failed_lists: 0,
+        }
     }
 
     fn on_status(
@@ -105,6 +114,7 @@ impl CommandWatch {
             _ => return self.on_failure("got an invalid reply", polled_at, settings),
         };
         self.failed_polls = 0;
+        self.is_overdue = matches!(outcome, PollOutcome::Overdue(_));
         outcome
     }
 
@@ -178,7 +188,8 @@ impl Watch for CommandWatch {
         } else {
             pause_after(now.saturating_sub(self.sent_at)).min(PAUSE_MAX)
         };
-        (now + pause).min(self.deadline(settings).max(now + PAUSE_MIN))
+        let deadline = self.deadline(settings);
+        if now < deadline { deadline.clamp(now + PAUSE_MIN, now + pause) } else { now + pause }
     }
 
     fn deadline(&self, settings: &Settings) -> Duration {
@@ -233,6 +244,8 @@ impl Watch for CommandWatch {
         self.failed_polls = self.failed_polls.saturating_add(1);
         if self.failed_polls < ATTEMPTS {
             PollOutcome::Inconclusive
+        } else if self.is_overdue {
+            PollOutcome::Overdue(self.unknown(&message))
         } else if polled_at < self.deadline(settings) {
             PollOutcome::Lost(self.unknown(&message))
         } else {

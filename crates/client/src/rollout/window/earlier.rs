@@ -7,7 +7,7 @@ use antiphon_wire::Identity;
 use super::Window;
 use super::node::{Node, Phase};
 use crate::job::Start;
-use crate::rollout::result::{NO_REPLY, ResultKind, WorkResult};
+use crate::rollout::result::{ResultKind, WorkResult};
 
 /// A node that an earlier command has started, and whose result is not known.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ impl Window {
             // Without the node's reply, no poll could tell this work from any other.
             (None, None) => Node {
                 holds_slot: now < self.slot_deadline(sent_at),
-                result: unknown(NO_REPLY),
+                result: unknown("no reply to the request of an earlier run"),
                 timer: Some(self.slot_deadline(sent_at)),
                 ..Node::new(Phase::Untraceable)
             },

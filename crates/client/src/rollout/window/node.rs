@@ -19,7 +19,9 @@ pub(super) struct Node {
     /// The result so far. Before [`Phase::Over`], it can only be unknown.
     pub(super) result: Option<WorkResult>,
     pub(super) holds_slot: bool,
-    /// True if an earlier command has started the node, and this one has not learned its state yet.
+    /// True if its work has outlasted its time limit. It is still polled, but the command does not wait for it.
+    pub(super) is_overdue: bool,
+    /// True if the command waits for its state, because an earlier command has started it, or it was overdue.
     pub(super) is_unchecked: bool,
     /// True if it has not replied to its latest ping that has timed out, nor to any since.
     pub(super) has_ignored_ping: bool,
@@ -51,8 +53,6 @@ pub(super) enum Phase {
     /// The node has accepted the request. The timer is the timeout of the poll that was sent at `polled_at`,
     /// or else makes the next poll due.
     Followed { watch: Box<dyn Watch>, polled_at: Option<Duration> },
-    /// The work was still in progress at its time limit, and keeps its slot.
-    Overdue,
     /// The node has its final result, or was withdrawn without one.
     Over,
 }
@@ -106,6 +106,7 @@ impl Node {
             sent_at: Duration::ZERO,
             result: None,
             holds_slot: false,
+            is_overdue: false,
             is_unchecked: false,
             has_ignored_ping: false,
             last_reply: None,
@@ -172,7 +173,7 @@ impl Tally {
             (&mut self.missed, matches!(node.phase, Phase::Missed)),
             (&mut self.slots, node.holds_slot),
             (&mut self.untraceable, node.holds_slot && matches!(node.phase, Phase::Untraceable)),
-            (&mut self.overdue, matches!(node.phase, Phase::Overdue)),
+            (&mut self.overdue, is_followed && node.is_overdue),
             (&mut self.pinged, matches!(node.phase, Phase::Pinged { is_late: false, .. })),
             (&mut self.late, matches!(node.phase, Phase::Pinged { is_late: true, .. })),
             (&mut self.unchecked, node.is_unchecked && kind.is_none()),

@@ -84,6 +84,11 @@ impl Window {
         });
     }
 
+    /// Returns a node to its place in the queue, because its ping or the reply may have been lost.
+    pub(in crate::rollout) fn ping_again(&mut self, name: &Identity) {
+        self.update(name, |node| node.leave_for(Phase::Waiting));
+    }
+
     /// Lets a waiting node start in its turn, although it may be offline.
     pub(in crate::rollout) fn start_without_ping(&mut self, name: &Identity) {
         self.update(name, |node| {

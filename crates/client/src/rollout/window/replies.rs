@@ -160,9 +160,11 @@ impl Window {
         self.nodes.get(name).is_some_and(|node| node.awaited_until.is_some())
     }
 
-    /// Lets the command end without a silent node. Until then, the node is still polled.
-    pub(in crate::rollout) fn stop_awaiting(&mut self, name: &Identity) {
-        self.update(name, |node| node.awaited_until = None);
+    /// Gives up on a followed node, because a gateway keeps its polls from it.
+    pub(in crate::rollout) fn on_denied_poll(&mut self, name: &Identity, message: &str) {
+        if let Some(Node { phase: Phase::Followed { watch, .. }, .. }) = self.nodes.get(name) {
+            self.on_untraceable(name, watch.result(ResultKind::Unknown, message));
+        }
     }
 
     /// Gives up on a node whose work cannot be followed. It keeps its slot until its time limit.
@@ -235,7 +237,10 @@ impl Window {
             PollOutcome::Ended(result) => self.finish(name, result, now),
             // These polls go first, because each frees a slot.
             PollOutcome::PollAgain => {
-                self.update(name, |node| node.timer = None);
+                self.update(name, |node| {
+                    node.is_unchecked |= std::mem::take(&mut node.is_overdue);
+                    node.timer = None;
+                });
                 self.due.push_front(name.clone());
             }
             PollOutcome::Inconclusive => self.update(name, |node| node.timer = Some(next_poll_at)),
@@ -250,7 +255,10 @@ impl Window {
             }
             PollOutcome::Untraceable(result) => self.on_untraceable(name, result),
             PollOutcome::Overdue(result) => {
-                self.update(name, |node| node.leave_for(Phase::Overdue));
+                self.update(name, |node| {
+                    (node.is_overdue, node.awaited_until) = (true, None);
+                    node.timer = Some(next_poll_at);
+                });
                 self.set_result(name, result);
             }
         }

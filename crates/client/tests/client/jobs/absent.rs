@@ -201,3 +201,52 @@ steps: [{name: puppet, on: fleet, action: puppet.runonce, follow: true}]
 
     assert_eq!((runs(["eu1", "eu2"]), outcome.failed.len()), ([1, 1], 0), "{outcome:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn denied_polls_end_a_rollout_of_commands_and_are_named() {
+    let (site, options) = site_that_drops("policy-accept", puppet_node).await;
+    with("c.far.us", |node| node.silent_for = &["status"]);
+    site.start(&[("d.far.us", puppet_node)]).await;
+    site.write("nodes.txt", "c.far.us\nd.far.us\n");
+    let line = format!("req shell start command=x --wait {options}");
+
+    let ended = timeout(120 * SECOND, site.run_with_options(&line)).await.unwrap();
+
+    assert_eq!((ended.code(), runs(["c.far.us", "d.far.us"])), (2, [1, 0]), "{ended:?}");
+    assert!(ended.out.contains("shell status was denied by the policy"), "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn export_rule_that_comes_after_the_request_does_not_show_that_it_was_not_run() {
+    puppet_nodes::reset();
+    let site = Site::empty();
+    gateway(&site.broker, "eu-1", |answer, _| {
+        if runs(["c.far.us"]) == [1] {
+            answer.regions.remove("us");
+            answer.excluded_regions.push("us".to_owned());
+        }
+    })
+    .await;
+    site.start(&[("c.far.us", puppet_node)]).await;
+    with("c.far.us", |node| node.silent_for = &["run"]);
+    let line =
+        format!("req shell run command=x --wait -j --nodes {}", site.write("list", "c.far.us\n"));
+
+    let ended = site.run_with_options(&line).await;
+
+    assert_eq!(ended.json()["replies"][0]["data"]["result"], "unknown", "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_is_not_absent_while_the_client_has_lost_its_broker() {
+    let (site, _us) = Site::with_puppet().await;
+    let line = playbook(&site, &format!("{{name: rest, wait: 10s}}, {PUPPET}"));
+
+    let (ended, ()) = tokio::join!(site.run(&line, &[]), async {
+        sleep(8 * SECOND).await;
+        site.broker.stop();
+    });
+
+    assert_eq!((ended.code(), runs(NODES)), (2, [0; 4]), "{ended:?}");
+    assert!(ended.err.contains("playbook resume") && !ended.err.contains("offline"), "{ended:?}");
+}

@@ -64,12 +64,12 @@ async fn unanswered_run_keeps_its_slot_until_it_is_retried_or_dismissed() {
         let (site, _us) = Site::with_puppet().await;
         with("a", |node| node.silent_for = &["run"]);
 
-        for _ in 0..2 {
+        for has_timed_out in [true, false] {
             let ended = site.run_with_options(RUN).await;
             assert_eq!((ended.code(), runs(NODES)), (2, [1, 0, 0, 0]), "{ended:?}");
             assert!(
                 ended.err.contains("fill the batch: a.")
-                    && ended.err.contains("shell start --wait"),
+                    && ended.err.contains("shell start --wait") == has_timed_out,
                 "{ended:?}"
             );
         }
@@ -125,4 +125,33 @@ steps:
             "{outcome:?}"
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn playbook_starts_no_node_beside_a_command_that_outlasts_its_step() {
+    let (site, _us) = Site::with_puppet().await;
+    with("a", |node| node.run_time = 100 * SECOND);
+    let step = "{name: up, action: shell.start, inputs: {command: x}, follow: true, timeout: 1m}";
+    let rollout =
+        format!("{{name: roll, on: fleet, rollout: {{batch: 1, stop_at: 2}}, steps: [{step}]}}");
+
+    let ended = site.run(&site.playbook("{}", &rollout), &[]).await;
+
+    assert_eq!((ended.code(), runs(NODES)), (2, [1, 0, 0, 0]), "{ended:?}");
+    assert!(
+        ended.err.contains("still running on a") && ended.err.contains("playbook resume"),
+        "{ended:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn overdue_command_gets_its_result_while_the_other_slots_are_in_use() {
+    let (site, _us) = Site::with_puppet().await;
+    with("a", |node| node.run_time = 45 * SECOND);
+
+    let ended =
+        site.run_with_options("req shell start command=x --wait --batch 2 --run-timeout 30s").await;
+
+    assert_eq!((ended.code(), runs(NODES)), (0, [1; 4]), "{ended:?}");
+    assert!(start_of("c.far.us") - start_of("b") >= 20 * SECOND);
 }

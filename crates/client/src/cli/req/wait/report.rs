@@ -14,6 +14,7 @@ use crate::cli::session::Session;
 use crate::cli::view::View;
 use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
+use crate::job::Job;
 use crate::rollout::{End, FollowedWork, NodeResults, Window, WorkResult};
 use crate::rpc::Gathered;
 use crate::text::some_nodes;
@@ -61,7 +62,9 @@ impl ReqArgs {
         for warning in settings.work.warnings(&results, settings) {
             session.console.warn(&warning);
         }
-        unstarted_warnings(&end.window).for_each(|warning| session.console.warn(&warning));
+        for warning in unstarted_warnings(&end.window, &session.client.job) {
+            session.console.warn(&warning);
+        }
 
         let has_replied =
             |(node, _): &(&Identity, Cow<'_, WorkResult>)| end.window.has_replied(node);
@@ -117,7 +120,7 @@ impl ReqArgs {
 }
 
 /// Returns the warnings about nodes that have not got the request, although nothing has stopped the rollout.
-fn unstarted_warnings(window: &Window) -> impl Iterator<Item = String> {
+fn unstarted_warnings(window: &Window, job: &Job) -> Vec<String> {
     let missed = some_nodes(window.missed().map(Identity::as_str), NAMED);
     let blocking = some_nodes(window.blocking().map(Identity::as_str), NAMED);
     let warnings = [
@@ -125,10 +128,18 @@ fn unstarted_warnings(window: &Window) -> impl Iterator<Item = String> {
             format!("missed these nodes, which did not reply to two pings and were not sent the request: {missed}")
         }),
         (!blocking.is_empty()).then(|| {
+            let when = if window.settings().work.runs_in_background() {
+                "A later run of this job continues if their work has ended"
+            } else {
+                "A later run of this job continues after their time limit"
+            };
+            let dismiss = job.summary().map_or_else(String::new, |job| {
+                format!(". To continue without a node whose work has ended: antiphon jobs dismiss {} NODE", job.name)
+            });
             format!(
-                "no further node was started, because these nodes may still be at work, and fill the batch: {blocking}. A later run of this job continues once they have finished or reached their time limit. To free their places now, check them, and then use antiphon jobs retry or antiphon jobs dismiss"
+                "no further node was started, because these nodes may still be at work, and fill the batch: {blocking}. {when}{dismiss}"
             )
         }),
     ];
-    warnings.into_iter().flatten()
+    warnings.into_iter().flatten().collect()
 }
