@@ -56,7 +56,7 @@ mod successor;
 mod summary;
 mod undos;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -109,6 +109,8 @@ pub(crate) struct Job {
     unsaved: Unsaved,
     /// The distinct messages from nodes that this command has stored. Their number is limited.
     messages: BTreeSet<String>,
+    /// The details that the command has stored, by the kind of failure.
+    details: BTreeMap<String, String>,
     /// The nodes that the command has chosen to ask.
     current: BTreeSet<Identity>,
     acting: Acting,

@@ -28,7 +28,7 @@ use serde_json::{Map, Value};
 
 pub(crate) use self::changes::{RESOURCES, RESOURCES_INCOMPLETE, resources_text};
 pub(crate) use self::error_text::without_node;
-pub(crate) use self::failures::{EXEC_OUTPUT, FAILURES, RunFailure, RunFailures};
+pub(crate) use self::failures::{EXEC_OUTPUT, FAILURES, FailureDetails, RunFailure, RunFailures};
 use crate::results::RpcReply;
 
 /// The data of a reply.

@@ -32,6 +32,8 @@ pub(crate) struct Progress {
     pub(crate) inheritance: Option<Inheritance>,
     /// The reasons why nodes have failed or could not be asked, and the steps that passed nodes have got.
     pub(crate) messages: Labels,
+    /// The lines that explain failures beyond their messages.
+    pub(crate) details: Labels,
     /// The ids of the tasks that have failed, or whose results are not known.
     pub(crate) tasks: Labels,
     /// The starts of the silent and running nodes whose work `--wait` follows.
@@ -125,6 +127,7 @@ impl Progress {
                 self.inheritance.get_or_insert_with(empty).nodes.extend(nodes.iter().cloned());
             }
             Record::Message(label) => self.messages.set(label, is_known),
+            Record::Details(label) => self.details.set(label, is_known),
             Record::Task(label) => self.tasks.set(label, is_known),
             Record::Located(label) => self.regions.set(label, is_known),
             Record::Regions(changes) => self.scope.apply(changes),
@@ -164,6 +167,7 @@ impl Progress {
     /// Removes what belonged to the earlier state of a node.
     fn on_new_state(&mut self, node: &Identity, state: State) {
         self.messages.remove(node);
+        self.details.remove(node);
         if !matches!(state, State::Running | State::Silent | State::Failed) {
             self.tasks.remove(node);
         }
@@ -192,6 +196,7 @@ impl Progress {
         }
         records.extend(self.inheritance.as_ref().map(Inheritance::record));
         records.extend(self.messages.to_labels().map(Record::Message));
+        records.extend(self.details.to_labels().map(Record::Details));
         records.extend(self.tasks.to_labels().map(Record::Task));
         records.extend(starts::records(&self.starts));
         records.extend(self.regions.to_labels().map(Record::Located));

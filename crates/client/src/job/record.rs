@@ -54,6 +54,8 @@ pub(super) enum Record {
     },
     /// The reason why nodes have failed or could not be asked, or the steps that they have passed. It is untrusted text.
     Message(Label),
+    /// The lines that explain a failure beyond its message, such as further failed resources. It is untrusted text.
+    Details(Label),
     /// The id of the task that silent, running or failed nodes have got.
     Task(Label),
     /// The start of the work that `--wait` follows on silent or running nodes.
@@ -174,6 +176,7 @@ impl Record {
             | Self::NeededLists(_)
             | Self::Inherited { .. }
             | Self::Message(_)
+            | Self::Details(_)
             | Self::Task(_)
             | Self::Started { .. }
             | Self::Located(_)

@@ -14,7 +14,7 @@ use crate::text::{cut_middle, message_line};
 const START_CHARS: usize = 200;
 /// The same for its end. Package managers print the cause there, followed by a few lines of summary.
 const END_CHARS: usize = 400;
-/// Limit on the different messages that one command stores. Further nodes have none.
+/// Limit on the different messages that one command stores, and again on their details. Further nodes have none.
 const MESSAGES_MAX: usize = 1000;
 
 /// The requests of a command that make nodes act.
@@ -47,6 +47,7 @@ pub(super) struct Unsaved {
     /// The failed nodes on which Puppet is disabled. They are not among the `states`.
     disabled: BTreeSet<Identity>,
     messages: BTreeMap<Identity, String>,
+    details: BTreeMap<Identity, String>,
     pub(super) starts: BTreeMap<Identity, Start>,
 }
 
@@ -67,6 +68,8 @@ impl Unsaved {
         }
         let messages = self.messages.iter().map(|(node, text)| (node, text.as_str()));
         records.extend(Label::for_all(messages).map(Record::Message));
+        let details = self.details.iter().map(|(node, text)| (node, text.as_str()));
+        records.extend(Label::for_all(details).map(Record::Details));
         records
     }
 
@@ -243,11 +246,24 @@ impl Job {
     /// Gives a node the message for the state that it has just got.
     pub(super) fn note_message(&mut self, node: &Identity, message: &str) {
         self.unsaved.messages.remove(node);
+        self.unsaved.details.remove(node);
         if let Some(text) = self.shorten(message) {
             let label = Label { text: text.clone(), nodes: Names(vec![node.clone()]) };
             self.progress.apply(&Record::Message(label));
             self.unsaved.messages.insert(node.clone(), text);
         }
+    }
+
+    /// Adds details to the failure that a node has just got. Nodes with the same `kind` of failure share the
+    /// text of the first one, so that a job has one example of each.
+    pub(crate) fn set_details(&mut self, node: &Identity, kind: String, text: String) {
+        if self.details.len() >= MESSAGES_MAX && !self.details.contains_key(&kind) {
+            return;
+        }
+        let text = self.details.entry(kind).or_insert(text).clone();
+        let label = Label { text: text.clone(), nodes: Names(vec![node.clone()]) };
+        self.progress.apply(&Record::Details(label));
+        self.unsaved.details.insert(node.clone(), text);
     }
 
     /// Returns a message as it is stored. Returns `None` if it is empty, or if there are too many.

@@ -46,6 +46,12 @@ pub(crate) fn steps(
     }
     lines.extend(wait.filter(|_| progress.hold.is_none() && can_wait(progress)).map(str::to_owned));
     lines.extend(for_failed_tasks(progress));
+    if progress.cached() > 0 {
+        lines.push(format!(
+            "Puppet keeps its cached catalog on {} of the failed nodes, which --stop-at ignores. Change their puppet.conf before a retry, or pass use_cached_catalog in a new job.",
+            progress.cached()
+        ));
+    }
     lines.extend(for_failed_nodes(name, progress));
     lines.extend(for_other_asked_nodes(name, progress));
     lines.extend(for_regions(name, progress, detail));

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::error_text::{describe, without_node, without_temporary_names};
 use super::{Data, ExpectedRun, RunSummary, cause};
-use crate::text::cut;
+use crate::text::{cut, cut_middle};
 
 /// The output of a result that lists its [`RunFailure`]s.
 pub(crate) const FAILURES: &str = "failures";
@@ -19,6 +19,8 @@ const FAILURES_MAX: usize = 10;
 const QUOTED_LINES_MAX: usize = 10;
 /// Limit on the characters of each of those lines, and of a line of output. A longer one is cut.
 const LINE_CHARACTERS_MAX: usize = 300;
+/// The number of characters that a job keeps from the start of a long failure, and again from its end.
+const STORED_HALF_CHARACTERS: usize = 750;
 
 /// The failures of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,6 +42,32 @@ pub(crate) struct RunFailure {
     /// The last of the error's further lines. They often differ between nodes, as a journal does.
     #[serde(rename = "further_lines")]
     pub(crate) quoted: Vec<String>,
+}
+
+/// The failures of a run as a job keeps them.
+pub(crate) struct FailureDetails {
+    /// The part of the text that nodes with the same faults share.
+    pub(crate) kind: String,
+    pub(crate) text: String,
+}
+
+impl FailureDetails {
+    /// Reads the outputs of a result. Returns `None` if its message says everything.
+    pub(crate) fn of(node: &str, outputs: &Data) -> Option<Self> {
+        let failures = RunFailure::in_outputs(outputs);
+        let has_quotes = failures.iter().any(|failure| !failure.quoted.is_empty());
+        if failures.len() < 2 && !has_quotes {
+            return None;
+        }
+        let stored = |failure: &RunFailure| {
+            cut_middle(&failure.text("  "), STORED_HALF_CHARACTERS, STORED_HALF_CHARACTERS)
+        };
+        let shared =
+            |failure: &RunFailure| stored(&RunFailure { quoted: Vec::new(), ..failure.clone() });
+        let example = has_quotes.then(|| format!("For example, on {node}:"));
+        let lines: Vec<_> = example.into_iter().chain(failures.iter().map(stored)).collect();
+        Some(Self { kind: failures.iter().map(shared).collect(), text: lines.join("\n") })
+    }
 }
 
 impl RunSummary<'_> {
@@ -90,10 +118,10 @@ impl RunFailure {
         outputs.get(FAILURES).and_then(|list| Vec::deserialize(list).ok()).unwrap_or_default()
     }
 
-    /// Returns the headline, followed by the other lines, which are marked as a node's text.
-    pub(crate) fn text(&self) -> String {
+    /// Returns the headline, followed by the other lines, each after `indent`.
+    pub(crate) fn text(&self, indent: &str) -> String {
         let lines = self.output.iter().chain(&self.quoted);
-        lines.fold(self.headline.clone(), |text, line| text + "\n    | " + line)
+        lines.fold(self.headline.clone(), |text, line| text + "\n" + indent + line)
     }
 
     fn new<'a>(

@@ -94,6 +94,9 @@ struct Nodes<'a> {
     /// The failed and passed nodes by their shortened message, which is untrusted text for people.
     #[schemars(extend("$comment" = "since 0.7.0"))]
     messages: BTreeMap<&'a str, Vec<&'a str>>,
+    /// The failed nodes by the lines that list the failures of their Puppet run, which are untrusted text for people.
+    #[schemars(extend("$comment" = "since 0.10.0"))]
+    details: BTreeMap<&'a str, Vec<&'a str>>,
     /// The failed nodes that have not failed themselves: a playbook has only undone their steps.
     #[schemars(extend("$comment" = "since 0.8.0"))]
     undone: Vec<&'a str>,
@@ -156,7 +159,8 @@ impl<'a> JobDocument<'a> {
             progress.in_states(wanted).map(Identity::as_str).collect()
         };
         let in_state = |wanted| names(&|state| state == wanted);
-        let [messages, tasks] = [&progress.messages, &progress.tasks].map(|labels| {
+        let labels = [&progress.messages, &progress.details, &progress.tasks];
+        let [messages, details, tasks] = labels.map(|labels| {
             let groups = labels.group(progress.in_states(State::is_open)).into_iter();
             groups.filter_map(|(text, nodes)| {
                 Some((text?, nodes.into_iter().map(Identity::as_str).collect()))
@@ -182,6 +186,7 @@ impl<'a> JobDocument<'a> {
                 unexported: in_state(State::LeftOut(Reason::Unexported)),
             },
             messages: messages.collect(),
+            details: details.collect(),
             undone: in_state(State::Undone),
             not_undone: not_undone.collect(),
             tasks: tasks.collect(),

@@ -108,13 +108,18 @@ fn nodes(progress: &Progress, state: State, title: &str) -> String {
         writeln!(text, "\n{title}: {count}").ok();
     }
     for (message, nodes) in progress.messages.group(progress.in_state(state)) {
-        // The quotes show where the text of a node ends.
-        if let Some(message) = message {
-            writeln!(text, "  {message:?}").ok();
-        }
-        let indent = if message.is_some() { "    " } else { "  " };
-        for node in nodes {
-            writeln!(text, "{indent}{node}").ok();
+        for (details, nodes) in progress.details.group(nodes.into_iter()) {
+            // The quotes and bars show where the text of a node ends.
+            if let Some(message) = message {
+                writeln!(text, "  {message:?}").ok();
+            }
+            for line in details.unwrap_or_default().lines() {
+                writeln!(text, "  | {line}").ok();
+            }
+            let indent = if message.is_some() { "    " } else { "  " };
+            for node in nodes {
+                writeln!(text, "{indent}{node}").ok();
+            }
         }
     }
     text

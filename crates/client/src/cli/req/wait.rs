@@ -16,6 +16,7 @@ use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
 use crate::job::{Job, JobError, NodeResult, State};
 use crate::options::Options;
+use crate::puppet_run::FailureDetails;
 use crate::rollout::{
     Change, Driver, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, StopAt,
     Window, followed_work,
@@ -173,6 +174,12 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobErro
             },
         };
         job.set_followed_state(node, NodeResult { state, message });
+        if let Change::Result(result) = change
+            && let Some(FailureDetails { kind, text }) =
+                FailureDetails::of(node.as_str(), &result.outputs)
+        {
+            job.set_details(node, kind, text);
+        }
     }
     job.save_pending_results()?;
     Ok(freed)

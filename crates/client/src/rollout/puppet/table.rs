@@ -77,7 +77,9 @@ fn error_examples(results: &NodeResults<'_>) -> Vec<String> {
     let mut examples: Vec<_> = examples.into_values().collect();
     examples.sort_by_key(|(nodes, ..)| Reverse(*nodes));
     let examples = examples.into_iter().take(EXAMPLES_MAX);
-    examples.map(|(_, node, cause)| format!("For example, on {node}: {}", cause.text())).collect()
+    examples
+        .map(|(_, node, cause)| format!("For example, on {node}: {}", cause.text("    | ")))
+        .collect()
 }
 
 /// Returns the warnings that follow the results.

@@ -90,3 +90,29 @@ async fn changed_nodes_share_a_row_unless_they_are_grouped_by_resources() {
     assert!(has_row(&divided, "User[bob] 1"), "{divided:?}");
     assert!(divided.out.contains("(incomplete list)"), "{divided:?}");
 }
+
+/// Fails a run by an exec, and by a service whose journal has this line.
+fn fail(reply: &mut Value, journal: &str) {
+    reply["summary"]["resources"] = json!({"failed": 2});
+    let exec = "/Stage[main]/A/Exec[migrate]/returns";
+    log(reply, "notice", exec, "\u{1b}[31mtable locked");
+    log(reply, "err", exec, "returned 1");
+    log(reply, "err", "/Stage[main]/A/Service[shop]/ensure", &format!("start failed!\n{journal}"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn job_keeps_all_failed_resources_with_one_example_of_a_journal() {
+    let (site, _us) = Site::with_puppet().await;
+    with("a", |node| node.edit_summary = |reply| fail(reply, "shop[11]: no port"));
+    with("b", |node| node.edit_summary = |reply| fail(reply, "shop[22]: no port"));
+
+    let ended = site.roll_out("--batch 1 --job deploy").await;
+    let shown = site.jobs("show deploy").await;
+
+    assert!(ended.out.contains("returned 1 (and 1 more failed resource)"), "{ended:?}");
+    let details = "  | For example, on a:\n  | Exec[migrate]: returned 1\n  |   table locked\n  \
+                   | Service[shop]: start failed!\n  |   shop[11]: no port\n    a\n    b\n";
+    assert!(shown.out.contains(details), "{shown:?}");
+    site.jobs("retry deploy").await;
+    assert_eq!(site.nodes_of("deploy").await["details"], json!({}));
+}
