@@ -177,7 +177,8 @@ async fn every_command_has_the_whole_result_or_names_what_is_missing() {
 
     fabric.lab.gateway_mut("us-1").unwrap().process_mut().kill();
     until(&fabric, "regions", ["us", "lost"]).await;
-    tokio::join!(with_a_lost_region(&fabric, task), playbooks_and_inventories(&fabric));
+    with_a_lost_region(&fabric, task).await;
+    playbooks_and_inventories(&fabric).await;
 
     for name in ["eu-1", "eu-2"] {
         fabric.lab.gateway_mut(name).unwrap().process_mut().kill();
