@@ -1,8 +1,10 @@
 //! Playbooks in a lab: the commands on their page, runs that are killed or stopped, and the
 //! examples.
 
+mod balancer;
 mod examples;
 mod hook;
+mod upgrade;
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::{fs, path::Path, process::Output, time::Duration};

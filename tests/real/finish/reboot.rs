@@ -1,11 +1,11 @@
 //! The playbook of `docs/tools/playbooks.md` that reboots one node at a time.
 
-use std::{fs, time::Duration, time::SystemTime};
+use std::{fs, time::Duration};
 
 use antiphon_lab::wait;
 use antiphon_tests::workspace_root;
 
-use super::{Fleet, PATIENCE, times_run};
+use super::{Ended, Fleet, PATIENCE, times_run};
 
 /// Returns the playbook of the manual, with more frequent attempts.
 fn documented_playbook() -> String {
@@ -17,8 +17,10 @@ fn documented_playbook() -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn next_node_is_rebooted_only_after_the_previous_one_has_returned() {
-    let mut fleet = Fleet::with_size(1, 2).await;
+async fn job_reboots_each_node_once_and_never_two_together() {
+    const LATE: &str = "n2.eu.example.net";
+    const LINE: &str = "playbook run reboot.yaml --job reboot --modules modules";
+    let mut fleet = Fleet::with_size(1, 3).await;
     let home = fleet.user.home().to_owned();
     fs::write(home.join("reboot.yaml"), documented_playbook()).unwrap();
     // The task does nothing. The test restarts each node's process instead.
@@ -26,26 +28,40 @@ async fn next_node_is_rebooted_only_after_the_previous_one_has_returned() {
         fs::create_dir_all(folder.join("modules/site/tasks")).unwrap();
         fs::write(folder.join("modules/site/tasks/reboot.sh"), "#!/bin/sh\n").unwrap();
     }
-    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
-    let line = format!("playbook run reboot.yaml since={since} --modules modules");
+    fleet.stop(LATE).await;
+    fleet.until_found(2, LATE).await;
+
+    let first =
+        run_and_restart(&mut fleet, LINE, &["n1.eu.example.net", "n3.eu.example.net"]).await;
+    assert_eq!(first.code, Some(1), "{first:#?}");
+    assert!(first.err.contains("n1.eu.example.net: back (attempt 2 of 60)\n"), "{first:#?}");
+
+    // Its server has started since the job began, which must not pass for its reboot.
+    fleet.nodes.get_mut(LATE).unwrap().start().unwrap();
+    fleet.until_found(3, "").await;
+    let second = run_and_restart(&mut fleet, LINE, &[LATE]).await;
+    assert_eq!(second.code, Some(0), "{second:#?}");
+    fleet.assert_each_ran_once("run_no_wait");
+}
+
+/// Runs the playbook, and restarts each of these nodes once the playbook waits for it.
+async fn run_and_restart(fleet: &mut Fleet, line: &str, in_turn: &[&str]) -> Ended {
     let (folder, names) = (fleet.fabric.folder(), fleet.nodes.keys().cloned().collect::<Vec<_>>());
     let rebooted = || names.iter().filter(|it| times_run(folder, it, "run_no_wait") > 0).count();
-
+    let before = rebooted();
     let restart_in_turn = async {
-        for (index, (name, process)) in fleet.nodes.iter_mut().enumerate() {
+        for (count, name) in (before + 1..).zip(in_turn) {
             // The node keeps replying at first, which must not count as its return.
             let has_replied = async || (times_run(folder, name, "daemon_stats") > 2).then_some(());
             wait::until(PATIENCE, has_replied).await.expect(name);
+            let process = fleet.nodes.get_mut(*name).unwrap();
             process.terminate();
             process.end(PATIENCE).await.unwrap();
             // It stays down for longer than the pause between two attempts.
             tokio::time::sleep(Duration::from_secs(2)).await;
-            assert_eq!(rebooted(), index + 1);
+            assert_eq!(rebooted(), count);
             process.start().unwrap();
         }
     };
-    let (ended, ()) = tokio::join!(fleet.user.run(&line), restart_in_turn);
-
-    assert_eq!(ended.code, Some(0), "{ended:#?}");
-    fleet.assert_each_ran_once("run_no_wait");
+    tokio::join!(fleet.user.run(line), restart_in_turn).0
 }
