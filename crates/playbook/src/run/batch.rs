@@ -63,6 +63,7 @@ impl Run {
             out.push(Action::Tell(News::without_nodes(path.to_owned())));
             return None;
         }
+        self.rollout_around()?.has_named_batch = true;
         Some(Batch { nodes, started })
     }
 

@@ -36,7 +36,10 @@ impl Taken {
     /// Returns the nodes, or this host together with the nodes for which it acts.
     pub(super) fn concerned(&self) -> Vec<Name> {
         let is_here = self.nodes.iter().any(|node| &**node == HERE);
-        self.nodes.iter().chain(self.batch.nodes.iter().filter(|_| is_here)).cloned().collect()
+        let mut nodes = self.nodes.clone();
+        nodes.extend(self.batch.nodes.iter().filter(|_| is_here).cloned());
+        nodes.sort();
+        nodes
     }
 }
 

@@ -174,7 +174,10 @@ impl Run {
         let own = step.on.is_some() || !asking.request.is_for_nodes();
         let failure = match self.rollout_around().filter(|_| !own) {
             Some(rolling) => {
-                let failure = rolling.count(bad.keys().filter(|it| !disabled.contains(*it)));
+                // A failed node is not restored, so a rollout during a freeze would drain the whole fleet.
+                let counts_all = rolling.has_named_batch;
+                let counted = bad.keys().filter(|it| counts_all || !disabled.contains(*it));
+                let failure = rolling.count(counted);
                 self.has_passed_over_disabled_nodes |= !disabled.is_empty();
                 failure
             }

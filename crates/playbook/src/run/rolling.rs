@@ -23,6 +23,8 @@ pub(super) struct Rolling {
     batches: Vec<Vec<Name>>,
     /// The latest batch that has begun.
     pub(super) batch: Batch,
+    /// True if a step has got the nodes of that batch, and so may have drained them.
+    pub(super) has_named_batch: bool,
     /// The number of nodes at the start of the current wave.
     size: usize,
     /// The nodes of the current wave that failed.
@@ -65,6 +67,7 @@ impl Rolling {
             next: Next::Wave,
             batches: Vec::new(),
             batch: Batch::default(),
+            has_named_batch: false,
             size: 0,
             failed: BTreeSet::new(),
             failure: None,
@@ -173,6 +176,7 @@ impl Run {
                     let nodes = self.alive(nodes);
                     let started = self.clock.unwrap_or_default();
                     rolling.batch = Batch { nodes: nodes.clone(), started };
+                    rolling.has_named_batch = false;
                     self.set_batch_values(&rolling.batch);
                     let mut list = List::inside(rolling.steps.clone(), &rolling.path, nodes);
                     list.is_batch = true;

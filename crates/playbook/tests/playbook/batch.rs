@@ -180,6 +180,16 @@ fn drained_node_is_touched_and_so_fails_if_it_is_absent() {
 }
 
 #[test]
+fn rollout_during_a_freeze_does_not_drain_every_node() {
+    let run = "{name: run, action: puppet.runonce, follow: true}";
+    let fate = |it: &Seen| if &*it.node == HERE { Fate::Good(json!({})) } else { Fate::Disabled };
+    let mut world = World::new(&rollout("batch: 1", &[DRAIN, run, RESTORE]), &[("eu", 3)], fate);
+
+    assert_eq!(world.run().verdict, Verdict::Failed);
+    assert_eq!(world.requests("roll / drain"), ["here: lb out eu00"]);
+}
+
+#[test]
 fn stop_separates_the_healthy_nodes_of_its_batch_from_the_failed() {
     let text = rollout("batch: 2", &[DRAIN, CHECK, RESTORE]);
     let mut world = World::new(&text, &[("eu", 6)], bad_if(|seen| &*seen.node == "eu03"));

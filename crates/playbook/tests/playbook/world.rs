@@ -25,6 +25,8 @@ pub(crate) enum Fate {
     Silent,
     /// The node ignores its pings, and does not get the request.
     Absent,
+    /// The node does not run Puppet, because it is disabled.
+    Disabled,
 }
 
 /// A request that a node received.
@@ -177,6 +179,7 @@ impl<F: FnMut(&Seen) -> Fate> World<F> {
             let answer = match fate {
                 Fate::Silent => continue,
                 Fate::Good(data) => Answer { data, ..Answer::default() },
+                Fate::Disabled => Answer { is_disabled: true, ..failed("disabled", json!({})) },
                 Fate::Bad => failed("broken", json!({})),
                 Fate::Refused(data) => failed("refused", data),
                 Fate::Absent => {
