@@ -78,6 +78,11 @@ soak-vault: program ## test: Renew certificates from a real Vault for 15 minutes
 test-puppet-rollout: program ## test: Roll out a broken change and its repair with a real Puppet Server, which it installs from Debian (root)
 	$(WITH_NATS) && .ci/debian-packages ip openssl puppet && .ci/puppetserver && tests/puppet/rollout "$(PROGRAM)"
 
+test-balancer: program ## test: Restart four servers behind a real HAProxy under load, as the manual shows; it installs HAProxy from Debian
+	.ci/debian-packages haproxy socat curl
+	[ -x /usr/sbin/haproxy ] && command -v socat && command -v curl || { echo "skipped: installing haproxy, socat and curl needs root"; exit 77; }
+	$(WITH_NATS) && $(IGNORED) real::playbooks::balancer::
+
 # It installs PuppetDB with 150 packages.
 test-puppetdb: program ## test: Test `antiphon find` with a real PuppetDB, which it installs from Debian (root)
 	.ci/puppetdb && tests/puppetdb/run "$(PROGRAM)"

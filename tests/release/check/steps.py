@@ -101,6 +101,7 @@ GATE = [
     Step("test-package", Kind.WAITS, MACHINES, FABRIC, packs=True),
     Step("test-puppet", Kind.WAITS, MACHINES | {Area.PUPPET}, FABRIC, packs=True),
     Step("test-deploy", Kind.WAITS, CHART, FABRIC, packs=True),
+    Step("test-balancer", Kind.WAITS, WORKSPACE, RUST_FABRIC, packs=True),
     Step("test-chart-site", Kind.WAITS, CHART | {Area.CHORIA}, (PACKAGE_PROGRAM, CHORIA), packs=True),
     # The longest come first, so that none of them is left to run alone at the end.
     Step("test-rollouts", Kind.WAITS, WORKSPACE, RUST_FABRIC),
