@@ -141,7 +141,7 @@ fn declared() -> Vec<(&'static [&'static str], Arg)> {
             ),
         ),
         (
-            &["req", "tasks run"],
+            &["req", "tasks run", "playbook plan", "playbook run"],
             option(FROM_JOB, "NAME").help(
                 "Select the nodes on which this job succeeded, for example to reverse it; filters narrow them",
             ),

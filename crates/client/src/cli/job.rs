@@ -25,10 +25,13 @@ pub(super) use sequence::{ChosenNodes, CommandSpecificSteps, JobRunPlan};
 use self::first::FirstJob;
 use super::region;
 use super::{BatchArgs, CommandError};
+use crate::cli::discovery::DiscoveryMethod;
 use crate::cli::session::Session;
 use crate::client::Client;
 use crate::console::Console;
-use crate::discovery::{DiscoveryError, Excluded, ListFormat, OwnEntries, near_matches};
+use crate::discovery::{
+    DiscoveryError, Excluded, ListFormat, OwnEntries, Source, Wanted, near_matches,
+};
 use crate::job::{
     Access, Acting, Job, JobName, JobSettings, State, Work, has_chosen_name, is_stored,
     name_of_stored,
@@ -48,6 +51,19 @@ const UNMATCHED_NAMED: usize = 5;
 pub(super) struct OpenJob {
     pub(super) job: Job,
     entries: OwnEntries,
+    /// The nodes among which `--from-job` lets the command select.
+    inherited: Vec<Identity>,
+    /// The lines about the nodes of the job of `--from-job` that need a person's attention.
+    pub(super) warning: Vec<String>,
+}
+
+impl OpenJob {
+    /// Gives a discovery method the nodes of `--from-job`, if that option has chosen the method.
+    pub(super) fn supply_nodes(&self, method: &mut DiscoveryMethod) {
+        if let Some(Source::Job { nodes, .. }) = &mut method.source {
+            nodes.clone_from(&self.inherited);
+        }
+    }
 }
 
 /// The files of `--except`.
@@ -56,16 +72,27 @@ struct Exceptions<'a> {
     lists: Vec<Excluded>,
 }
 
-/// Returns the job of a command that acts, or that plans to.
+/// Returns the job of a command that acts, or that plans to. It takes over the nodes of the job of
+/// `--from-job`, as far as they can be `wanted`.
 pub(super) async fn open(
     work: Work,
+    wanted: &Wanted,
     access: Access,
     session: &mut Session<'_>,
 ) -> Result<OpenJob, CommandError> {
-    open_after(None, work, access, session).await
+    let mut first = Box::pin(FirstJob::read(&work, wanted, session)).await?;
+    let mut open = open_after(first.as_mut(), work, access, session).await?;
+    let Some(mut first) = first else { return Ok(open) };
+    open.inherited = first.take_selected();
+    if matches!(access, Access::Append) {
+        Box::pin(first.seal(session)).await?;
+    }
+    first.drop_note_if_quiet(&open.job, session.console);
+    open.warning = first.warning(&open.job);
+    Ok(open)
 }
 
-/// Does the same as [`open`], and lets the job take over the nodes of the job of `--from-job`.
+/// Opens the job itself, and hands it the nodes of the job of `--from-job`.
 async fn open_after(
     first: Option<&mut FirstJob>,
     work: Work,
@@ -190,7 +217,7 @@ impl<'a> Exceptions<'a> {
             job.leave_out_listed_nodes(nodes, own.names())?;
             entries.extend(own);
         }
-        Ok(OpenJob { job, entries })
+        Ok(OpenJob { job, entries, ..OpenJob::default() })
     }
 }
 
@@ -247,7 +274,7 @@ pub(super) fn leave_out(
 /// Checks that no entry of the user's lists, in this command or an earlier one, nearly matches a node
 /// that would be asked. Returns this command's first entries that match no node.
 fn check_entries(
-    OpenJob { job, entries }: &mut OpenJob,
+    OpenJob { job, entries, .. }: &mut OpenJob,
     left_out: &[Identity],
     askable: &[Identity],
 ) -> Result<String, CommandError> {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use antiphon_playbook::journal::{Record, replay};
 use antiphon_playbook::{
-    Action, Answer, AskId, Asked, Event, HERE, Outcome, Playbook, Request, Run,
+    Action, Answer, AskId, Asked, Event, HERE, Outcome, Playbook, Purpose, Request, Run,
 };
 use antiphon_wire::{Agent, Filter};
 use serde_json::{Map, Value, json};
@@ -49,6 +49,8 @@ pub struct Driver {
     /// Cancelled when the user stops the run.
     stop: CancellationToken,
     is_stopping: bool,
+    /// True if the run has `--from-job`, and so may reverse that job.
+    is_reversal: bool,
     /// The actions that the state machine has returned, and that have not begun.
     actions: VecDeque<Action>,
     /// The Puppet runs that an earlier process has started for the last followed request.
@@ -81,6 +83,7 @@ impl Driver {
         let driver = Self {
             run: replayed.run,
             journal,
+            is_reversal: folder.omitted()?.is_reversal,
             folder,
             begun,
             tasks: None,
@@ -261,9 +264,11 @@ impl Driver {
         while self.run.open_ask() == Some(asked.id) {
             let event = self.listen(asked.id, &mut exchange, watcher).await?;
             if let Some(mut event) = event {
+                // Otherwise an undo or a thaw would fail for ever where a person has enabled Puppet.
                 // This comes before the journal, so that runs of earlier releases replay unchanged.
                 if let Event::Answered { answer, .. } = &mut event
-                    && asked.is_already_undone(answer)
+                    && (self.is_reversal || asked.purpose == Purpose::Undo)
+                    && answer.is_already_enabled(&asked.request)
                 {
                     answer.status = 0;
                 }

@@ -75,6 +75,9 @@ pub(crate) struct Omitted {
     /// True if `--job` has named that job.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_job_named: bool,
+    /// True if the job has taken its nodes from another one, with `--from-job`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_reversal: bool,
     /// True if nodes were missed, and another run with that file would finish the same job.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) can_be_finished: bool,

@@ -168,12 +168,6 @@ impl Asked {
     pub fn to_send(&self) -> &Request {
         self.plain.as_deref().unwrap_or(&self.request)
     }
-
-    /// Returns true if this request undoes a step by enabling Puppet, and the node refuses only because
-    /// Puppet is enabled already. A repeated undo could lift a lock that another user has set since.
-    pub fn is_already_undone(&self, answer: &Answer) -> bool {
-        self.purpose == Purpose::Undo && answer.is_already_enabled(&self.request)
-    }
 }
 
 /// The purpose of a request.
@@ -307,17 +301,23 @@ impl Answer {
         self.is_already_enabled(request) || self.is_already_so(request)
     }
 
-    fn is_already_enabled(&self, request: &Request) -> bool {
+    /// Returns true if the node refuses to enable Puppet only because it is enabled already.
+    pub fn is_already_enabled(&self, request: &Request) -> bool {
+        self.status == ABORTED && self.reports_already_enabled(request)
+    }
+
+    fn reports_already_enabled(&self, request: &Request) -> bool {
         let Request::Action { agent, action, .. } = request else { return false };
         (agent.as_str(), action.as_str()) == ("puppet", "enable")
-            && self.status == ABORTED
             && self.message.ends_with("Already enabled")
     }
 
     /// Checks whether the answer is a success and meets the conditions.
     pub(super) fn judge(&self, request: &Request, expect: &[Condition], values: &Values) -> Judged {
         let failure = self.check(request, expect, values).err();
-        Judged { failure, was_so: self.is_already_so(request) }
+        // The driver turns that refusal into a success where it is one.
+        let was_enabled = self.status == 0 && self.reports_already_enabled(request);
+        Judged { failure, was_so: was_enabled || self.is_already_so(request) }
     }
 
     fn check(

@@ -14,7 +14,9 @@ use crate::job::NeededList;
 const MARKS_MAX: usize = 5;
 
 /// Checks that a named job has the lists that it needs, and notes those that later runs will need.
-pub(super) fn require_lists(OpenJob { job, entries }: &mut OpenJob) -> Result<(), CommandError> {
+pub(super) fn require_lists(
+    OpenJob { job, entries, .. }: &mut OpenJob,
+) -> Result<(), CommandError> {
     let given = entries.lists();
     let progress = job.progress();
     let mut lists = progress.needed_lists.clone();

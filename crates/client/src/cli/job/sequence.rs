@@ -11,13 +11,12 @@ use antiphon_errors::Exit;
 use antiphon_playbook::Count;
 use antiphon_wire::Identity;
 
-use super::first::FirstJob;
 use super::search::select;
-use super::{begin, notes, open_after, store};
+use super::{begin, notes, open, store};
 use crate::cli::discovery::{DiscoveryMethod, Found};
 use crate::cli::session::Session;
 use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
-use crate::discovery::{Source, Wanted};
+use crate::discovery::Wanted;
 use crate::job::{Access, Acting, Job, Work};
 use crate::limit::{Limit, Pick};
 use crate::outcome::{Offer, Run};
@@ -106,16 +105,9 @@ impl JobRunPlan<'_> {
             is_pipeable,
         } = self;
         Box::pin(method.check_list_for_job(wanted, session)).await?;
-        let mut first = Box::pin(FirstJob::read(&work, wanted, session)).await?;
-        let mut open = open_after(first.as_mut(), work, Access::Append, session).await?;
-        if let (Some(first), Some(Source::Job { nodes, .. })) = (&mut first, &mut method.source) {
-            *nodes = first.take_selected();
-        }
-        if let Some(first) = &mut first {
-            Box::pin(first.seal(session)).await?;
-            first.drop_note_if_quiet(&open.job, session.console);
-        }
-        let warning = first.map(|first| first.warning(&open.job)).unwrap_or_default();
+        let mut open = Box::pin(open(work, wanted, Access::Append, session)).await?;
+        open.supply_nodes(&mut method);
+        let warning = std::mem::take(&mut open.warning);
         Box::pin(steps.collect_results_since_last_run(&mut open.job, session)).await?;
         open.job.set_stop_at(stop_at);
 

@@ -237,6 +237,7 @@ impl RunPlaybookArgs {
             return finish::conclude(job, Ended { report: &report, omitted, result }, session);
         }
         omitted.job_file = job.path().map(|path| environment.folder.join(path));
+        omitted.is_reversal = job.has_origin();
         omitted.is_job_named = job.is_named_by_job_option();
         finish::reserve(&mut job, &begun, session.client).await?;
         let folder = store.create_with(&begun, &omitted, &prepared.text).inspect_err(|_| {

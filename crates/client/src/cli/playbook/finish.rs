@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use antiphon_errors::Exit;
 use antiphon_output::quoted;
-use antiphon_playbook::NodeSet;
+use antiphon_playbook::{NodeSet, NodeSource};
 use antiphon_wire::Identity;
 use serde_json::json;
 
@@ -26,6 +26,7 @@ use crate::cli::session::Session;
 use crate::cli::{CommandError, Verdict, end, job};
 use crate::client::Client;
 use crate::console::Console;
+use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::job::{Access, Acting, Inputs, Job, JobError, Selection, Work};
 use crate::one_line;
@@ -47,18 +48,42 @@ pub(super) async fn open(
         let problem = "the playbook needs exactly one node set, without a limit".to_owned();
         return Err(CommandError::Option { option: job::JOB, problem }.into());
     }
+    if job::from_job(session.client).is_some() {
+        check_from_job(playbook)?;
+    }
+    let (selection, wanted) = selection(prepared, session.client)?;
     let requests = requests_to_nodes(playbook);
     let mut compared = inputs.clone();
     compared.retain(|name, _| !playbook.is_secret(name));
     let work = Work {
         action: format!("playbook {}", playbook.name),
-        selection: selection(prepared, session.client)?,
+        selection,
         has_secrets: compared.len() < inputs.len(),
         inputs: Inputs { compared: json!([compared, requests]), all: json!([inputs, requests]) },
     };
-    let mut open = job::open(work, access, session).await?;
+    let mut open = Box::pin(job::open(work, &wanted, access, session)).await?;
+    open.warning.iter().for_each(|line| session.console.say(line));
     review_job(&mut open.job, environment).map_err(CommandError::from)?;
     Ok(open)
+}
+
+/// Checks that `--from-job` can narrow the nodes of a playbook.
+fn check_from_job(playbook: &Playbook) -> Result<(), CommandError> {
+    let has_source = |set: &NodeSet| {
+        set.source != NodeSource::Nodes
+            || set.list.is_some()
+            || !set.command.is_empty()
+            || !set.options.is_empty()
+    };
+    let problem = match used_sets(playbook).as_slice() {
+        [(name, set)] if has_source(set) => format!(
+            "node set {name} in line {} has its own source of nodes; give it only filters",
+            set.line
+        ),
+        [_] => return Ok(()),
+        sets => format!("the playbook needs exactly one node set, but uses {}", sets.len()),
+    };
+    Err(CommandError::Option { option: job::FROM_JOB, problem })
 }
 
 /// Returns true if a later run can finish the job of a playbook. It would choose further nodes for a
@@ -67,8 +92,8 @@ pub(super) fn is_repeatable(playbook: &Playbook) -> bool {
     matches!(used_sets(playbook).as_slice(), [(_, set)] if set.limit.is_none())
 }
 
-/// Returns the selection of the playbook's first node set, without secret inputs.
-fn selection(prepared: &Prepared, client: &Client) -> Result<Selection, PlaybookError> {
+/// Returns the selection of the playbook's first node set, without secret inputs, and its filter.
+fn selection(prepared: &Prepared, client: &Client) -> Result<(Selection, Wanted), PlaybookError> {
     let Prepared { playbook, inputs, .. } = prepared;
     let caller = client.signer().caller().to_string();
     let setup = Setup { inputs: inputs.clone(), caller, ..Setup::default() };
@@ -84,13 +109,15 @@ fn selection(prepared: &Prepared, client: &Client) -> Result<Selection, Playbook
     conditions.extend(options.iter().map(|(name, value)| format!("--do {name}={}", quoted(value))));
     let printed = (!command.is_empty()).then(|| format!("the list from {}", command.join(" ")));
     let list = printed.or_else(|| list.as_ref().map(|file| format!("the list {file}")));
-    Ok(Selection {
+    let list = list.or_else(|| job::from_job(client).map(Selection::list_of_job));
+    let selection = Selection {
         conditions: selection.conditions.iter().map(|text| mask.text(text)).collect(),
         identities: selection.identities.iter().map(|text| mask.text(text)).collect(),
         list: list.map(|list| mask.text(&list)),
         limit: (!is_repeatable(playbook)).then(|| "of the playbook".to_owned()),
         ..selection
-    })
+    };
+    Ok((selection, wanted))
 }
 
 /// Returns the nodes and regions without which a run starts.

@@ -77,7 +77,7 @@ struct Sought<'a> {
     name: &'a str,
     set: &'a NodeSet,
     wanted: Wanted,
-    job: &'a Job,
+    open: &'a OpenJob,
 }
 
 /// The settings for finding nodes.
@@ -123,7 +123,7 @@ pub(super) async fn find_nodes(
         let wanted =
             Wanted { action: first_action(playbook, name), ..wanted(&set, session.client)? };
         let purpose = DiscoveryArgs::default().purpose(session.client, &wanted);
-        let sought = Sought { name, set: &set, wanted: wanted.clone(), job: &open.job };
+        let sought = Sought { name, set: &set, wanted: wanted.clone(), open };
         let Members { collective, mut nodes, mut silent, mut duplicates, mut reach, is_unsearched } =
             one_set(sought, context, session).await?;
         if let Some(allow) = reach.shortfall.regions_to_allow() {
@@ -238,7 +238,7 @@ pub(super) fn wanted(set: &NodeSet, client: &Client) -> Result<Wanted, CommandEr
 }
 
 async fn one_set(
-    Sought { name, set, wanted, job }: Sought<'_>,
+    Sought { name, set, wanted, open }: Sought<'_>,
     context: &SearchContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<Members, PlaybookError> {
@@ -272,15 +272,16 @@ async fn one_set(
         NodeSource::Inventory => "inventory",
     };
     let discovery = DiscoveryArgs {
-        method: Some(method.to_owned()),
+        method: job::from_job(session.client).is_none().then(|| method.to_owned()),
         options: set.options.clone().into_iter().collect(),
         query: set.query.clone(),
         nodes: set.list.as_ref().map(|list| context.folder.join(list)),
         folder: context.folder.to_owned(),
         ..defaults
     };
-    let method = discovery.choose_method_in(&wanted, session)?;
-    let mut method = discovery.for_job(method, job, session.client, &wanted).await?;
+    let mut method = discovery.choose_method_in(&wanted, session)?;
+    open.supply_nodes(&mut method);
+    let mut method = discovery.for_job(method, &open.job, session.client, &wanted).await?;
     // `at_least` and the names in a rollout are about the whole set.
     method.revisit = method.revisit.all_or_nothing();
     let is_unsearched = method.revisit.is_empty();

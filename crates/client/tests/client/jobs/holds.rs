@@ -1,6 +1,7 @@
 //! A playbook that has failed holds its job, and a later run serves the nodes that are left.
 
 mod draining;
+mod thawing;
 
 use std::fs;
 

@@ -15,6 +15,8 @@ use crate::text::{is_plain_name, some_nodes};
 pub(super) struct Unselected {
     pub(super) nodes: Vec<Identity>,
     first_job: JobName,
+    /// True for a playbook, which has no `--nodes`.
+    is_playbook: bool,
     /// The command's arguments with `--nodes -` in place of `--from-job`, if such a line can be printed.
     arguments: Option<Vec<String>>,
 }
@@ -24,7 +26,8 @@ impl Unselected {
         let reads_input = settings.except.iter().any(|path| path.as_os_str() == "-");
         let arguments =
             with_piped_list(&settings.arguments).filter(|_| !work.has_secrets && !reads_input);
-        Self { nodes: Vec::new(), first_job: first_job.clone(), arguments }
+        let is_playbook = work.action.starts_with("playbook ");
+        Self { nodes: Vec::new(), first_job: first_job.clone(), is_playbook, arguments }
     }
 
     /// Returns the warning for the nodes that the second job neither has asked nor leaves out.
@@ -39,6 +42,12 @@ impl Unselected {
             self.first_job,
             some_nodes(nodes.iter().copied(), NAMED)
         )];
+        if self.is_playbook {
+            lines.push(format!(
+                "  Check them. To include them, name only them in the node set's identities, and run the playbook without {FROM_JOB} and {JOB}"
+            ));
+            return lines;
+        }
         // With its file, the second job notes these nodes, and so never asks one of them twice.
         let file = second.path().filter(|_| second.is_named_by_job_option());
         let named: Vec<_> = nodes.into_iter().take(NAMED).collect();
