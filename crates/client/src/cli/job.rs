@@ -144,9 +144,16 @@ fn continue_by_file(
     if let (Some(name), Ok(folder)) = (&name, settings.folder()) {
         job.seal_if_succeeded(name, folder)?;
     }
-    // Cron may repeat this form too. A command that selects other nodes is a person's decision.
-    if job.progress().is_final() && job.is_rerun_with_same_selection() {
-        return Ok(job.into_named());
+    // Cron may repeat this form too, and a generated list of nodes changes without a person.
+    if job.progress().is_final() {
+        if job.is_rerun_with_same_selection() {
+            return Ok(job.into_named());
+        }
+        let problem = format!(
+            "the job in {} stays finished, because a later job has taken its nodes and may have reversed it; to run the action on other nodes, begin a new job",
+            path.display()
+        );
+        return Err(CommandError::Option { option: EXCEPT, problem });
     }
     if let Some(name) = &name {
         warn_of_successor(name, settings, console);

@@ -41,6 +41,9 @@ async fn thawed_freeze_stays_finished_after_gateways_are_installed() {
         let by_file = site.run("req puppet disable --strict", &[&site.path_of("freeze")]).await;
 
         assert_ends(&by_file, 0, "Nothing was sent");
+        let other_nodes =
+            site.run("req puppet disable -I b.far.us", &[&site.path_of("freeze")]).await;
+        assert_refused(&other_nodes, 64, "stays finished");
         assert_eq!(changes(["a", "b.far.us"]), [1, 0], "{thaw}");
     }
 }
