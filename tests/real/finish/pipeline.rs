@@ -30,6 +30,9 @@ async fn pipeline_fails_for_a_failed_run_but_not_for_disabled_or_offline_nodes()
     assert_eq!(good.code, Some(0), "{good:#?}");
     assert!(good.err.contains(&format!("deploy-1: {OFFLINE_DB}, {DISABLED_WEB}\n")), "{good:#?}");
 
+    let misspelt = fleet.user.run_as_cron(&script(3).replace("roles::web", "roles::wbe")).await;
+    assert_eq!(misspelt.code, Some(2), "{misspelt:#?}");
+
     fs::write(fleet.fabric.lab.dir().join("eu/puppet-error"), "Unknown variable: 'prot'").unwrap();
     let broken = fleet.user.run_as_cron(&script(2)).await;
     assert_eq!(broken.code, Some(2), "{broken:#?}");

@@ -82,7 +82,9 @@ impl DismissArgs {
             let count = human::count(nodes.len() as u64, "node");
             console.say(&format!("Dismissed {count} from job {name}: {}", some_names(&nodes)));
         } else if self.region.is_none() {
-            console.say(&format!("Job {name} has no such node, so nothing was dismissed"));
+            console.say(&format!(
+                "No node of job {name} is in such a state, so nothing was dismissed"
+            ));
         }
         // Both reports advise a retry in these cases.
         if was_held || job.progress().count(|state| state == State::Undone) > 0 {
