@@ -270,7 +270,6 @@ mod smoke {
         let program =
             PathBuf::from(env::var_os("CHORIA").expect("CHORIA is the path of a program"));
         let mut operator = Operator::with_two_regions().await;
-        let _server = start(&program, &operator.fabric, "ap", NODE, ["server", "run"]);
         let stay = operator.load(&["eu", "us"]).await;
 
         operator.follow("add-region").await;
@@ -279,8 +278,9 @@ mod smoke {
         all.insert(NODE.to_owned());
         let gateways: Vec<&str> = operator.gateways.keys().map(String::as_str).collect();
         operator.until_linked(&gateways).await;
-        // The load ends first. On a busy machine, Choria's node falls behind it, and answers pings late.
+        // The load ends first. On a busy machine, Choria's node would fall behind it, and drop requests.
         operator.finish("add a region", stay).await;
+        let _server = start(&program, &operator.fabric, "ap", NODE, ["server", "run"]);
         operator.until_answered("us", &all).await;
         operator.until_answered("eu", &all).await;
         let load = Load::for_nodes(&operator.fabric, "eu", NODE_RATE, all).await;
