@@ -104,11 +104,11 @@ impl Parse for PingArgs {}
 impl Parse for ReqArgs {}
 
 /// Starts an AAA service that responds over TLS. Returns its URL, and the requests that it receives.
-async fn service(answer: fn(&Value) -> Value) -> (String, mpsc::UnboundedReceiver<Value>) {
+async fn service(answer: fn(&Value) -> Value) -> (String, mpsc::Receiver<Value>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://localhost:{}/choria/v1/sign", listener.local_addr().unwrap().port());
     let acceptor = acceptor();
-    let (requests, asked) = mpsc::unbounded_channel();
+    let (requests, asked) = mpsc::channel(8);
     tokio::spawn(async move {
         loop {
             let (tcp, _) = listener.accept().await.unwrap();
@@ -121,7 +121,7 @@ async fn service(answer: fn(&Value) -> Value) -> (String, mpsc::UnboundedReceive
             );
             stream.write_all(format!("{head}{answer}").as_bytes()).await.unwrap();
             stream.shutdown().await.unwrap();
-            requests.send(body).unwrap();
+            requests.send(body).await.unwrap();
         }
     });
     (url, asked)
