@@ -19,6 +19,8 @@ const RECOGNISED: usize = 8;
 /// The beginning of the note that Antiphon's nodes add where they cut the output of a task.
 const NOTE: &str = "\n[cut here: ";
 
+const ELLIPSIS: char = '…';
+
 /// The secret inputs of a playbook or task, in the forms in which answers and messages may repeat them.
 #[derive(Clone, Default)]
 pub struct Mask(Vec<String>);
@@ -49,7 +51,7 @@ impl Mask {
 
     /// Masks the secrets in a text.
     pub fn text(&self, text: &str) -> String {
-        self.0.iter().fold(text.to_owned(), |text, secret| mask_one(text, secret))
+        self.0.iter().fold(text.to_owned(), |text, secret| mask_one(&text, secret))
     }
 
     /// Masks the secrets in a value: in texts and keys, and numbers and booleans that are secrets.
@@ -119,28 +121,40 @@ fn unquoted(text: &str) -> String {
     inner.unwrap_or(text).to_owned()
 }
 
-fn mask_one(text: String, secret: &str) -> String {
+fn mask_one(text: &str, secret: &str) -> String {
     let is_long = secret.chars().count() >= LONG && !matches!(secret, "true" | "false");
     let in_word = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || c == '_');
-    let (mut masked, mut rest) = (String::new(), text.as_str());
+    let (mut masked, mut rest) = (String::new(), text);
     let mut searched = 0;
     while let Some(found) = rest.get(searched..).and_then(|rest| rest.find(secret)) {
         let (before, from) = rest.split_at(searched + found);
         let after = from.get(secret.len()..).unwrap_or_default();
         if is_long || !(in_word(before.chars().next_back()) || in_word(after.chars().next())) {
-            masked.extend([before, MASK]);
+            masked.extend([&without_shortened(before, secret), MASK]);
             (rest, searched) = (after, 0);
         } else {
             searched = before.len() + secret.len();
         }
     }
+    let rest = without_shortened(rest, secret);
     let (printed, note) = rest.split_at(rest.rfind(NOTE).unwrap_or(rest.len()));
     match cut_off(printed, secret) {
         Some(start) => masked.extend([printed.get(..start).unwrap_or_default(), MASK, note]),
-        None if masked.is_empty() => return text,
-        None => masked.push_str(rest),
+        None => masked.push_str(&rest),
     }
     masked
+}
+
+/// Masks the beginning of a secret before each `…`, with which nodes and the client end a text that they have
+/// shortened. They cannot mask it first, because a mask could hide the words that decide a result.
+fn without_shortened(text: &str, secret: &str) -> String {
+    let mask_end = |piece: &str| {
+        let Some(kept) = piece.strip_suffix(ELLIPSIS) else { return piece.to_owned() };
+        let mut beginnings = secret.char_indices().rev().filter_map(|(end, _)| secret.get(..end));
+        let before = beginnings.find_map(|it| kept.strip_suffix(it).filter(|_| !it.is_empty()));
+        before.map_or_else(|| piece.to_owned(), |before| format!("{before}{MASK}{ELLIPSIS}"))
+    };
+    text.split_inclusive(ELLIPSIS).map(mask_end).collect()
 }
 
 /// Returns the position of a secret whose end is missing, because the text was cut there.
@@ -193,6 +207,13 @@ mod tests {
         ] {
             assert_eq!(mask(secret.clone()).value(answer), masked, "{secret}");
         }
+    }
+
+    #[test]
+    fn a_secret_is_masked_wherever_a_text_was_shortened() {
+        let text =
+            mask(json!("hunter2-horse")).text("a hun… hunter2-horse b hunter2-ho… (2 more) c…");
+        assert_eq!(text, format!("a {MASK}… {MASK} b {MASK}… (2 more) c…"));
     }
 
     #[test]

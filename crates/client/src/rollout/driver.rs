@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use antiphon_broker::SubscriptionId;
+use antiphon_playbook::Mask;
 use antiphon_reach::RequestKind;
 use antiphon_wire::{Collective, Identity};
 use tokio::time::Instant;
@@ -46,6 +47,8 @@ pub(crate) struct Driver<'a> {
     requests: Requests<'a>,
     /// `None` if requests are sent to a region even while there is no route to it.
     routes: Option<RouteWatch<'a>>,
+    /// The secrets that a node may repeat in the message of a reply.
+    mask: Mask,
     /// The time since 1970 at which the driver was created, and that moment on the monotonic clock.
     clock: (Duration, Instant),
     /// The requests that wait for replies. Limit: one start for each node, and the pings and polls of one timeout.
@@ -108,6 +111,7 @@ impl<'a> Driver<'a> {
             window,
             requests,
             routes: None,
+            mask: Mask::default(),
             clock: (now, Instant::now()),
             open: BTreeMap::new(),
             disturbed_at: Duration::ZERO,
@@ -129,6 +133,11 @@ impl<'a> Driver<'a> {
     pub(crate) fn watching_routes(self) -> Self {
         let Requests { agent, action, collective, .. } = self.requests;
         Self { routes: Some(RouteWatch::new(collective, agent, action)), ..self }
+    }
+
+    /// Masks these secrets in the message of each reply, before a result changes or shortens it.
+    pub(crate) fn masking(self, mask: Mask) -> Self {
+        Self { mask, ..self }
     }
 
     /// Returns true if no further step is needed.

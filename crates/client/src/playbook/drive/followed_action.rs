@@ -99,7 +99,8 @@ impl Driver {
                 None => fresh.push(node.clone()),
             }
         }
-        let mut rollout = rollout::Driver::new(Window::new(settings, fresh), earlier, requests);
+        let mut rollout = rollout::Driver::new(Window::new(settings, fresh), earlier, requests)
+            .masking(self.run.mask().clone());
 
         let until = self.next_deadline();
         let mut next_look = self.now();

@@ -164,13 +164,14 @@ impl Driver<'_> {
             }
             return;
         }
-        let reply = match transport.reply() {
+        let mut reply = match transport.reply() {
             Ok(reply) => RpcReply::read(&reply),
             Err(error) => {
                 let sender = clean(transport.sender().unwrap_or("an unnamed node"));
                 return self.warn(format!("invalid reply from {sender}: {error}"));
             }
         };
+        reply.message = self.mask.text(&reply.message);
         let is_start = request.purpose == Purpose::Start;
         if let Some(node) = request.replied.get(reply.sender.as_str()).filter(|_| is_start) {
             return self.window.on_repeated_reply(node, &reply);
