@@ -63,6 +63,7 @@ const CRATES: &[(&str, &[&str])] = &[
             // The operations.
             "results",
             "puppet_run",
+            "last_lines",
             "aggregate",
             "outputs",
             "show_if",

@@ -21,6 +21,7 @@ mod filter;
 mod grouping;
 mod groups;
 mod job;
+mod last_lines;
 mod limit;
 mod memory;
 mod missed;

@@ -160,7 +160,9 @@ impl View {
         let has_regions = own_region.is_some() || fleet.has_other_regions(client);
         let own_region = own_region.or_else(|| client.own_region.clone());
         let own_region = own_region.as_deref().unwrap_or(region::LOCAL);
-        let groups = fleet.census(&self.conditions, own_region, client).group(&self.columns);
+        let explanations = fleet.explanations();
+        let census = fleet.census(&self.conditions, &explanations, own_region, client);
+        let groups = census.group(&self.columns);
         let shortfall = &fleet.found.reach.shortfall;
         let closings =
             usize::from(shortfall.lacks_nodes()) + usize::from(client.job.is_named_by_job_option());

@@ -1,12 +1,21 @@
 //! Formats the report of a run as an HTML page that needs no other files.
+//!
+//! People pass such a page on, and the output of a command can contain secrets. So the page has only the
+//! lines of it that a job keeps too.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use antiphon_playbook::{HERE, Midway, Name, Purpose};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use regex::Regex;
+use serde_json::Value;
 
 use super::describe::unfinished_nodes;
 use super::report::{Answered, Report, Requested};
+use crate::last_lines::LastLines;
+use crate::puppet_run::{RESOURCES, RESOURCES_INCOMPLETE};
 
 const STYLE: &str = include_str!("page.css");
 
@@ -41,7 +50,7 @@ pub(crate) fn full_page(report: &Report, midway: &Midway) -> String {
                     tr { th { "started" } td { (report.begun) } }
                     tr { th { "duration" } td { (took(report.took_ms)) } }
                 }
-                @if let Some(error) = &report.error { p.error { (error) } }
+                @if let Some(error) = &report.error { p.error { (without_quoted_output(error)) } }
                 @if !report.regions.is_empty() { (regions(report)) }
                 (problems(report))
                 @if !midway.healthy.is_empty() {
@@ -96,10 +105,14 @@ fn reached(report: &Report) -> BTreeMap<&Name, Option<&Name>> {
 }
 
 fn problems(report: &Report) -> Markup {
+    let last_lines = report.last_lines();
+    let reason = |node: &str, why: &str| {
+        last_lines.get(node).cloned().unwrap_or_default().stored_with(&without_quoted_output(why))
+    };
     html! {
         @if !report.failed.is_empty() {
             h2 { "Failed" }
-            table { @for (node, why) in &report.failed { tr { td { (node) } td { (why) } } } }
+            table { @for (node, why) in &report.failed { tr { td { (node) } td { (reason(node, why)) } } } }
         }
         @if !report.unknown.is_empty() {
             h2 { "Result unknown" }
@@ -157,12 +170,29 @@ fn answer(node: &str, answered: &Answered) -> Markup {
     let text = match (answered.status, answered.message.as_str()) {
         (None, _) => "no answer".to_owned(),
         (Some(0), "") if answered.data.is_null() => "good".to_owned(),
-        (Some(_), "") => answered.data.to_string(),
-        (Some(_), message) => message.to_owned(),
+        (Some(_), "") => without_output(&answered.data).to_string(),
+        (Some(_), message) => answered.last_lines(node).stored_with(message),
     };
     let class = if answered.status == Some(0) { "good" } else { "bad" };
     let at = answered.at_ms.map(took).unwrap_or_default();
     html! { tr class=(class) { td { (node) } td { (region) } td { (at) } td { (text) } } }
+}
+
+/// Returns the data of an answer without what a command has printed, and without the titles of resources.
+fn without_output(data: &Value) -> Value {
+    let Some(outputs) = data.as_object() else { return data.clone() };
+    let is_titles = |name: &str| name == RESOURCES && outputs.contains_key(RESOURCES_INCOMPLETE);
+    let kept = outputs.iter().filter(|(name, _)| !LastLines::is_source(name) && !is_titles(name));
+    kept.map(|(name, value)| (name.clone(), value.clone())).collect()
+}
+
+/// Returns the reason for a failure without the output that a failed `expect` quotes.
+fn without_quoted_output(why: &str) -> Cow<'_, str> {
+    static QUOTED: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"\b((?:stdout|stderr|resources)(?:\.[0-9]+)?) is "(\\.|[^"\\])*""#)
+            .expect("the expression is valid")
+    });
+    QUOTED.replace_all(why, "$1 is not shown here")
 }
 
 fn name(node: &str) -> &str {

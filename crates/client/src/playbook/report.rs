@@ -15,6 +15,7 @@ use super::describe::told;
 use super::store::{Begun, Omitted};
 use crate::ddl::changes_nothing;
 use crate::job::format_rfc3339;
+use crate::last_lines::LastLines;
 
 /// The schema of the JSON document.
 const SCHEMA: &str = "antiphon.playbook.v1";
@@ -271,6 +272,20 @@ impl Report {
         nodes.any(|node| &**node != HERE)
     }
 
+    /// Returns what each failed node has printed last, in the last attempt of the step that it has failed.
+    pub(crate) fn last_lines(&self) -> BTreeMap<&str, LastLines> {
+        let mut last_lines = BTreeMap::new();
+        for request in self.requests.iter().filter(|request| request.purpose == Purpose::Do) {
+            let step = format!("{}:", request.step);
+            for (node, answered) in &request.nodes {
+                if self.failed.get(node).is_some_and(|why| why.starts_with(&step)) {
+                    last_lines.insert(&**node, answered.last_lines(node));
+                }
+            }
+        }
+        last_lines
+    }
+
     /// Returns true if each request to a node has only read, or has found the wanted state already.
     /// Any other failure may have followed a change.
     pub(crate) fn changed_no_node(&self) -> bool {
@@ -307,6 +322,16 @@ impl Requested {
 }
 
 impl Answered {
+    /// Returns the last lines of a failed command or Puppet run. The journal has masked their secrets.
+    pub(crate) fn last_lines(&self, node: &str) -> LastLines {
+        let output = |name: &str| self.data.get(name).unwrap_or(&Value::Null);
+        // Without `follow`, a command that has failed has status 0, and only `expect` notices.
+        let has_failed =
+            output("result") == "failed" || output("exitcode").as_i64().is_some_and(|it| it != 0);
+        let outputs = self.data.as_object().filter(|_| has_failed);
+        outputs.map(|outputs| LastLines::of(node, outputs)).unwrap_or_default()
+    }
+
     /// Returns true for a refusal that ends like "Already disabled" or "is already running".
     fn is_already_so(&self) -> bool {
         let word = self.message.split_whitespace().nth_back(1);

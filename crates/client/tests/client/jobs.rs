@@ -16,6 +16,7 @@ mod notes;
 mod observing;
 mod offline;
 mod piped;
+mod reasons;
 mod regions;
 mod returning;
 mod reversing;

@@ -1,5 +1,6 @@
 //! `antiphon playbook list` and `show`, and the summary at the end of a run.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use super::{PlaybookError, Verdict};
 use crate::cli::{CommandError, FormatArgs};
 use crate::console::Console;
 use crate::environment::Environment;
+use crate::last_lines::LastLines;
 use crate::playbook::{
     Folder, FullReport, Outcome, Report, State, Store, Verdict as Ended, full_page, some_nodes,
     unfinished_nodes,
@@ -160,12 +162,7 @@ fn summary(text: &mut String, full: &FullReport) {
     if !report.failed.is_empty() {
         writeln!(text, "  failed: {}", report.failed.len()).ok();
     }
-    for (node, why) in report.failed.iter().take(NAMED) {
-        writeln!(text, "    {node}: {}", why.replace('\n', " ")).ok();
-    }
-    if report.failed.len() > NAMED {
-        writeln!(text, "    and {} more", report.failed.len() - NAMED).ok();
-    }
+    failures(text, report);
     if !report.unknown.is_empty() {
         writeln!(text, "  result unknown: {}", report.unknown.len()).ok();
     }
@@ -243,6 +240,26 @@ fn midway(text: &mut String, FullReport { report, midway, .. }: &FullReport) {
     }
     if !midway.failed.is_empty() {
         writeln!(text, "    failed: {}", unfinished_nodes(&midway.failed)).ok();
+    }
+}
+
+/// Adds the failed nodes with their reasons. An output that several have printed appears only once.
+fn failures(text: &mut String, report: &Report) {
+    let last_lines = report.last_lines();
+    let mut first_with_lines = BTreeMap::new();
+    for (node, why) in report.failed.iter().take(NAMED) {
+        let why = why.replace('\n', " ");
+        let lines = last_lines.get(&**node).map(LastLines::lines).unwrap_or_default();
+        let first = *first_with_lines.entry(lines).or_insert(node);
+        if first != node && !lines.is_empty() {
+            writeln!(text, "    {node}: {why}, with the same output as {first}").ok();
+            continue;
+        }
+        writeln!(text, "    {node}: {why}").ok();
+        text.extend(lines.iter().map(|line| format!("      | {line}\n")));
+    }
+    if report.failed.len() > NAMED {
+        writeln!(text, "    and {} more", report.failed.len() - NAMED).ok();
     }
 }
 

@@ -15,6 +15,7 @@ use crate::cli::session::Session;
 use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
 use crate::job::{Job, JobError, NodeResult, State};
+use crate::last_lines::LastLines;
 use crate::options::Options;
 use crate::puppet_run::FailureDetails;
 use crate::rollout::{
@@ -165,7 +166,8 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobErro
                 | ResultKind::Pending
                 | ResultKind::Succeeded => (State::Done, result.note().to_owned()),
                 ResultKind::Failed | ResultKind::CachedCatalog => {
-                    (State::Failed, result.message.clone())
+                    let last_lines = LastLines::of(node.as_str(), &result.outputs);
+                    (State::Failed, last_lines.stored_with(&result.message))
                 }
                 ResultKind::NotRun => (State::Failed, format!("not run: {}", result.message)),
                 ResultKind::Unknown | ResultKind::Running => {

@@ -8,6 +8,7 @@ use crate::cli::discovery::Found;
 use crate::client::Client;
 use crate::grouping::{Blind, Census, Node, Status};
 use crate::job::{Gap, Reason, Scope, State};
+use crate::last_lines::LastLines;
 use crate::missed::{MissedInRegion, UNKNOWN_REGION};
 use crate::regions::ReplyOrigin;
 use crate::render::TaskReply;
@@ -29,6 +30,9 @@ pub(in crate::cli) enum Replies<'a> {
     Action(&'a Gathered),
     Task(Vec<TaskReply<'a>>),
 }
+
+/// The texts that replace the messages of failed nodes in the table, by node.
+pub(super) type Explanations<'a> = BTreeMap<&'a str, String>;
 
 impl Fleet<'_> {
     pub(super) fn has_several_nodes(&self) -> bool {
@@ -67,10 +71,26 @@ impl Fleet<'_> {
         }
     }
 
+    /// Returns the message of each failed result of `--wait`, with the last lines of its output.
+    pub(super) fn explanations(&self) -> Explanations<'_> {
+        let replies = match &self.replies {
+            Replies::Action(gathered) if gathered.is_followed => {
+                gathered.results.replies.as_slice()
+            }
+            Replies::Action(_) | Replies::Task(_) => &[],
+        };
+        let failed = replies.iter().filter(|reply| ResultKind::Failed.is_result_in(reply));
+        let explained = failed.map(|reply| {
+            (reply.sender.as_str(), LastLines::of(&reply.sender, &reply.data).below(reply.reason()))
+        });
+        explained.collect()
+    }
+
     /// Returns all nodes. The sources come in the order of their weight, because a node is taken only once.
     pub(super) fn census<'c>(
         &'c self,
         conditions: &[Condition],
+        explanations: &'c Explanations<'_>,
         own_region: &'c str,
         client: &'c Client,
     ) -> Census<'c> {
@@ -85,7 +105,7 @@ impl Fleet<'_> {
         }
         match &self.replies {
             Replies::Action(gathered) => {
-                add_replies(gathered, conditions, own_region, &mut census);
+                add_replies(gathered, conditions, explanations, own_region, &mut census);
                 for name in &gathered.results.stats.no_responses {
                     let status = match client.job.progress().state_by_name(name) {
                         // After an interrupt, the statistics count the later batches as silent too.
@@ -207,6 +227,7 @@ impl Fleet<'_> {
 fn add_replies<'c>(
     gathered: &'c Gathered,
     conditions: &[Condition],
+    explanations: &'c Explanations<'_>,
     own_region: &'c str,
     census: &mut Census<'c>,
 ) {
@@ -216,7 +237,9 @@ fn add_replies<'c>(
     for (reply, origin) in gathered.replies() {
         let node = node(&reply.sender, origin);
         if !reply.status.is_ok() {
-            census.add_other_reply(node, status_of_failure(reply, gathered));
+            let explained = explanations.get(node.name).map(|text| Status::Failed(text));
+            let status = explained.unwrap_or_else(|| status_of_failure(reply, gathered));
+            census.add_other_reply(node, status);
             continue;
         }
         match show_if::test(conditions, &reply.data) {

@@ -59,11 +59,11 @@ impl Asked<'_> {
 
     /// Returns the step and the status message of a failure. The report's `reason` is not stored,
     /// because for a failed condition it quotes the data of the answer.
-    fn message(&self, reason: &str, run: &str) -> String {
+    fn message(&self, node: &str, reason: &str, run: &str) -> String {
         let mut steps = self.steps.iter().rev();
         match steps.find(|(step, _)| is_about(reason, step)) {
             Some((step, answer)) if answer.status != Some(0) => {
-                format!("{step}: {}", answer.message)
+                answer.last_lines(node).stored_with(&format!("{step}: {}", answer.message))
             }
             Some((step, _)) => format!("{step}: not as expected; see antiphon playbook show {run}"),
             None => format!("see antiphon playbook show {run}"),
@@ -124,7 +124,7 @@ impl<'a> Results<'a> {
             } else if let Some(step) = not_undone.find(|step| is_about(reason, step)) {
                 failed(&format!("{step}: the undo failed in run {}", self.report.run))
             } else {
-                failed(&asked.message(reason, &self.report.run))
+                failed(&asked.message(node, reason, &self.report.run))
             }
         } else if self.not_undone.contains_key(node) {
             failed("a step could not be undone")
