@@ -18,6 +18,8 @@ pub(super) struct Session<'a> {
     /// The message that follows the closing lines of the command.
     pub(super) last_line: Option<String>,
     pub(super) reminder: Option<Reminder>,
+    /// The missed nodes that a warning after the table will name. Limit: the names in that warning.
+    pub(super) named_after_table: Vec<String>,
     /// The notes that were printed. Limit: a few for each region.
     notes: BTreeSet<String>,
 }
@@ -37,6 +39,7 @@ impl<'a> Session<'a> {
             dismissed_regions: BTreeSet::new(),
             last_line: None,
             reminder: None,
+            named_after_table: Vec::new(),
             notes: BTreeSet::new(),
         }
     }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::io::Write as _;
 
 use antiphon_output::human;
+use antiphon_wire::Identity;
 
 pub(super) use self::census::{Fleet, Replies};
 use super::session::{Reminder, Session};
@@ -156,7 +157,7 @@ impl View {
 
     async fn table(&self, fleet: &Fleet<'_>, stream: Stream, session: &mut Session<'_>) -> String {
         let own_region = region::of_gateways(session.client).await;
-        let Session { client, console, .. } = session;
+        let Session { client, console, named_after_table, .. } = session;
         let has_regions = own_region.is_some() || fleet.has_other_regions(client);
         let own_region = own_region.or_else(|| client.own_region.clone());
         let own_region = own_region.as_deref().unwrap_or(region::LOCAL);
@@ -175,8 +176,8 @@ impl View {
             self.conditions.is_empty() || stream == Stream::Err || fleet.is_followed();
         // Messages then follow on the same screen.
         let terminal = client.terminal.filter(|_| console.progress);
-        let names_missed =
-            terminal.is_none() || !names_all_missed(&shortfall.missed, &client.job, &groups);
+        let names_missed = terminal.is_none()
+            || !names_all_missed(&shortfall.missed, named_after_table, &client.job, &groups);
         let form = Form { space, has_regions, names_failures, names_missed, style: console.style };
         let Table { text, commonest_failure } = Table::of(&groups, form);
         let taken = SURROUNDING_LINES + text.lines().count();
@@ -188,12 +189,13 @@ impl View {
     }
 }
 
-/// Returns true if the closing lines about the missed nodes name all of them that the table has.
-fn names_all_missed(missed: &Missed, job: &Job, groups: &Groups<'_>) -> bool {
+/// Returns true if the lines after the table name all missed nodes that it has. `warned` are those in a warning.
+fn names_all_missed(missed: &Missed, warned: &[String], job: &Job, groups: &Groups<'_>) -> bool {
     // Later runs of a job also name the nodes for which it waits.
     let states = [State::Missed, State::Absent].into_iter().filter(|_| job.has_earlier_runs());
     let waiting = states.flat_map(|state| job.progress().in_state(state).take(WAITING_NAMED));
-    let named: BTreeSet<_> = missed.names_in_lines().chain(waiting.map(|it| it.as_str())).collect();
+    let mut named: BTreeSet<_> = missed.names_in_lines().collect();
+    named.extend(warned.iter().map(String::as_str).chain(waiting.map(Identity::as_str)));
     let rows = [Status::Missed, Status::MaybeMissed].map(|status| groups.others.get(&status));
     rows.into_iter().flatten().all(|members| {
         members.unnamed.is_empty() && members.nodes.iter().all(|node| named.contains(node.name))

@@ -169,9 +169,16 @@ fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
     lines.extend(messages(job, State::Missed));
     let absent =
         waiting(State::Absent).filter(|_| job.has_earlier_runs() || job.is_named_by_job_option());
-    lines.extend(names(absent).map(|nodes| {
-        format!("These nodes were offline, and will get the request if they match the filter when they return: {nodes}")
-    }));
+    let (named, others): (Vec<_>, Vec<_>) = absent.partition(|node| shown.contains(node.as_str()));
+    if let Some(nodes) = names(others.into_iter()) {
+        lines.push(format!(
+            "These nodes were offline, and will get the request if they match the filter when they return: {nodes}"
+        ));
+    } else if !named.is_empty() {
+        lines.push(
+            "Offline nodes get the request if they match the filter when they return.".to_owned(),
+        );
+    }
     lines
 }
 

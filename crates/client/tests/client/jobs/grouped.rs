@@ -88,11 +88,19 @@ async fn node_that_is_still_offline_is_named_in_a_later_run() {
 async fn screen_names_an_offline_node_once() {
     let (site, _us) = Site::listed(&["a"]).await;
     site.set_power("sleeper", false);
-    for options in ["", "--job p", "--job p", "--job q -I /e/"] {
+    for options in ["", "--job p", "--job p", "--job q -I /e/", "--job r -C web"] {
         let ended = site.run_on_screen(&format!("req puppet enable --group {options}"), 24).await;
         assert!(ended.out.contains("\nmissed ("), "{ended:?}");
         assert_eq!(format!("{ended:?}").matches("sleeper").count(), 1, "{ended:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn screen_of_a_rollout_names_an_offline_node_once() {
+    let (site, _us) = Site::with_puppet().await;
+    let ended = site.run_on_screen("req puppet runonce --wait --np -I a -I sleeper", 24).await;
+    assert!(ended.out.contains("\nmissed ("), "{ended:?}");
+    assert_eq!(format!("{ended:?}").matches("sleeper").count(), 1, "{ended:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -48,6 +48,8 @@ impl ReqArgs {
         stats.discover_time = found.duration;
         let settings = end.window.settings();
         let view = &self.view_of_results(plan, settings.work, &results, session.client)?;
+        session.named_after_table =
+            end.window.missed().take(NAMED).map(ToString::to_string).collect();
         let is_empty = results.is_empty() && absent.is_empty();
         let mut verdict = Verdict::Good;
         if !is_empty || view.is_grouped || self.format.is_document() {
