@@ -20,7 +20,7 @@ pub(crate) use facts::facts_text_in;
 pub use facts::{FactCount, facts_json, facts_text, tally};
 pub(crate) use footer::finished_line;
 pub use footer::{footer, verbose_footer};
-pub(crate) use groups::{Form, Space, Table};
+pub(crate) use groups::{Form, Space, Table, wording_of_message};
 pub use json::results_json;
 pub(crate) use json::{Additions, results_document};
 pub use layout::Layout;

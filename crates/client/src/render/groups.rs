@@ -14,6 +14,7 @@ use self::fit::Screen;
 use self::layout::Layout;
 use self::lines::INDENT;
 use self::row::{FAILED, Label, Row};
+pub(crate) use self::shape::wording_of_message;
 use super::Style;
 use crate::grouping::{Blind, Groups, Members, Status};
 use crate::text::{cut, some_nodes};

@@ -150,6 +150,19 @@ impl<'a> Driver<'a> {
         !can_fetch_later || self.window.tally().unacknowledged == 0 || self.now() >= until
     }
 
+    /// Returns the `count` nodes that have been at work longest, each with that time.
+    pub(crate) fn longest_at_work(&self, count: usize) -> Vec<(&Identity, Duration)> {
+        let mut earliest = BTreeSet::new();
+        for node in self.window.at_work() {
+            earliest.insert(node);
+            if earliest.len() > count {
+                earliest.pop_last();
+            }
+        }
+        let now = self.now();
+        earliest.into_iter().map(|(sent_at, name)| (name, now.saturating_sub(sent_at))).collect()
+    }
+
     /// Returns true if an error has ended the rollout early.
     pub(crate) fn has_failed(&self) -> bool {
         self.error.is_some()

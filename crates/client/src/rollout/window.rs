@@ -161,6 +161,12 @@ impl Window {
         self.nodes.iter().filter(move |(_, node)| outlasts(node)).map(|(name, _)| name)
     }
 
+    /// Returns each node that may be at work, after the time of its request.
+    pub(super) fn at_work(&self) -> impl Iterator<Item = (Duration, &Identity)> {
+        let at_work = self.nodes.iter().filter(|(_, node)| node.holds_slot);
+        at_work.map(|(name, node)| (node.sent_at, name))
+    }
+
     /// Starts no further node. The nodes at work are still followed.
     pub(crate) fn close(&mut self) {
         self.is_closed = true;

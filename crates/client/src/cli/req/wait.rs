@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 
 use antiphon_wire::Identity;
 
-use self::screen::Screen;
+use self::screen::{Reader, Screen};
 use super::ReqArgs;
 use super::run::Plan;
+use crate::cli::discovery::Found;
 use crate::cli::job::ChosenNodes;
 use crate::cli::session::Session;
 use crate::cli::{CommandError, Verdict};
@@ -84,7 +85,7 @@ impl ReqArgs {
             collectives: &BTreeMap::new(),
         };
         let mut driver = Driver::new(window, earlier, requests).watching_routes();
-        let mut screen = Screen::new(!self.no_progress, session.console);
+        let mut screen = Screen::new(self.reader(&chosen.found, session), session.console);
         let started = std::time::SystemTime::now();
         while !driver.is_over() {
             let step = driver.step(session.client).await;
@@ -93,13 +94,27 @@ impl ReqArgs {
             let substitutes: Vec<_> = reserve.by_ref().take(freed).collect();
             job.add_substitutes(&substitutes)?;
             substitutes.into_iter().for_each(|node| driver.window.enqueue(node));
-            screen.show(&step, &driver.window, session.console);
+            screen.show(&step, &driver, session.console);
         }
         drop(screen);
         let end = driver.close(session.client).await;
         chosen.absent.extend(end.window.missed().cloned());
         let verdict = self.report(plan, &end, started, chosen, session).await?;
         end.error.map_or(Ok(verdict), |error| Err(error.into()))
+    }
+
+    /// Returns the reader of standard error. It is a log only if it gets the discovery's line or a job's lines
+    /// in any case.
+    fn reader(&self, found: &Found, session: &Session<'_>) -> Reader {
+        let has_discovery_line = !self.is_terse() && !found.method.is_empty();
+        let has_lines = has_discovery_line || session.client.job.is_named_by_job_option();
+        if session.console.progress {
+            Reader::Terminal { has_progress: !self.no_progress }
+        } else if has_lines && !self.no_progress {
+            Reader::Log
+        } else {
+            Reader::Quiet
+        }
     }
 
     fn settings(

@@ -212,6 +212,13 @@ impl Shape<'_, '_> {
     }
 }
 
+/// Returns a message without its times, ids and numbers, so that failures of one kind can be recognised.
+pub(crate) fn wording_of_message(message: &str) -> String {
+    let mut scan = Scan::default();
+    scan.add(message, OwnNames::default());
+    scan.wording
+}
+
 /// Returns the part of a row's wording that belongs to one column. It has as many lines as the value.
 pub(super) fn wording_of_column(wording: &str, column: usize) -> &str {
     wording.split(fields::END_OF_COLUMN).nth(column).unwrap_or_default()
