@@ -3,7 +3,10 @@
 //! Exit codes and versions look like numbers, but belong to the wording: nodes that differ in them have
 //! given different answers, however many different ones there are.
 
-use super::quantity::{digits, letters, number_length, run, size_length, time_length};
+use super::quantity::{
+    digits, letters, number_length, size_length, starts_with_month, starts_with_weekday,
+    time_length,
+};
 use crate::text::colour_length;
 
 /// Limit on the fields of one row. Further ones count as wording.
@@ -14,25 +17,6 @@ const ESCAPED_NUL: &str = "\0z";
 
 /// The number of characters from which hexadecimal digits are an id, rather than a word.
 const ID_LENGTH_MIN: usize = 8;
-/// The words after which a number is a code or a version.
-const BEFORE_CODE: [&str; 16] = [
-    "code",
-    "errno",
-    "error",
-    "exit",
-    "exitcode",
-    "exited",
-    "exitstatus",
-    "http",
-    "rc",
-    "release",
-    "result",
-    "returned",
-    "signal",
-    "status",
-    "v",
-    "version",
-];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FieldKind {
@@ -89,17 +73,17 @@ impl<'n> OwnNames<'n> {
 
     /// Returns the length of the name with which a text begins.
     fn length_in(self, text: &[u8]) -> Option<usize> {
-        for name in self.0 {
-            if let ([first, ..], [wanted, ..]) = (text, name.as_bytes())
-                && *first | 0x20 == *wanted | 0x20
-                && let Some((start, after)) = text.split_at_checked(name.len())
-                && start.eq_ignore_ascii_case(name.as_bytes())
-                && !starts_word(after)
-            {
-                return Some(name.len());
+        let length = |name: &str| {
+            let ([first, ..], [wanted, ..]) = (text, name.as_bytes()) else { return None };
+            if *first | 0x20 != *wanted | 0x20 {
+                return None;
             }
-        }
-        None
+            let (start, after) = text.split_at_checked(name.len())?;
+            let is_name = start == name.as_bytes() || start.eq_ignore_ascii_case(name.as_bytes());
+            (is_name && !starts_word(after)).then_some(name.len())
+        };
+        let Self([full, host]) = self;
+        length(full).or_else(|| length(host))
     }
 }
 
@@ -121,9 +105,16 @@ impl<'t> Scan<'t> {
         let bytes = text.as_bytes();
         let part = |start: usize, end: usize| text.get(start..end).unwrap_or_default();
         // The wording has the text up to `copied`.
-        let (mut copied, mut at) = (0, 0);
-        while at < bytes.len() {
-            let (before, rest) = bytes.split_at(at);
+        let mut copied = 0;
+        let initial = names.0.iter().find_map(|name| name.bytes().next()).unwrap_or(0);
+        let mut rest = bytes;
+        loop {
+            rest = skip_plain_text(rest, initial);
+            if rest.is_empty() {
+                break;
+            }
+            let at = bytes.len() - rest.len();
+            let before = bytes.split_at(at).0;
             let (length, replacement) = match rest {
                 [b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z', ..] => match token(before, rest, names) {
                     Token::Field(kind, length) if self.fields.len() < FIELDS_MAX => {
@@ -137,7 +128,7 @@ impl<'t> Scan<'t> {
                     Token::Field(_, length) | Token::Wording(length) => (length, None),
                 },
                 [b' ', b' ', ..] => {
-                    let length = run(rest, |byte| byte == b' ');
+                    let length = rest.iter().take_while(|byte| **byte == b' ').count();
                     let is_indent = matches!(before, [] | [.., b'\n']);
                     let is_before_field =
                         matches!(rest.get(length), Some(b'0'..=b'9' | b'-' | b'+'));
@@ -155,7 +146,7 @@ impl<'t> Scan<'t> {
                 self.wording.push_str(replacement);
                 copied = at + length;
             }
-            at += length;
+            rest = rest.split_at(length).1;
         }
         self.wording.push_str(part(copied, text.len()));
         self.end_column();
@@ -178,6 +169,42 @@ impl FieldKind {
     }
 }
 
+/// Skips the words, punctuation and indents that cannot begin a field, which are most of a text. `initial` is
+/// the first letter of the node's name.
+fn skip_plain_text(text: &[u8], initial: u8) -> &[u8] {
+    let mut rest = text;
+    loop {
+        match rest {
+            [] | [0 | 0x1b | b'0'..=b'9', ..] | [b' ', b' ', ..] => return rest,
+            [first @ (b'a'..=b'z' | b'A'..=b'Z'), ..] => {
+                let mut after = rest;
+                while let [b'a'..=b'z' | b'A'..=b'Z', tail @ ..] = after {
+                    after = tail;
+                }
+                let may_be_field = match (*first, after) {
+                    _ if *first | 0x20 == initial | 0x20 => true,
+                    (b'a'..=b'f' | b'A'..=b'F', [b'0'..=b':' | b'-', ..]) => true,
+                    (b'A'..=b'Z', [b' ' | b',' | b'/' | b'0'..=b'9', ..]) => {
+                        starts_with_month(rest) || starts_with_weekday(rest)
+                    }
+                    _ => false,
+                };
+                if may_be_field {
+                    return rest;
+                }
+                rest = after;
+            }
+            [b'\n', indented @ ..] => {
+                rest = indented;
+                while let [b' ', tail @ ..] = rest {
+                    rest = tail;
+                }
+            }
+            [_, tail @ ..] => rest = tail,
+        }
+    }
+}
+
 /// Reads the beginning of `rest`, which is a letter or a digit.
 fn token(before: &[u8], rest: &[u8], names: OwnNames<'_>) -> Token {
     let is_in_word = matches!(before, [.., b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z']);
@@ -196,18 +223,20 @@ fn token(before: &[u8], rest: &[u8], names: OwnNames<'_>) -> Token {
     if length == 0 {
         return Token::Wording(letters(rest));
     }
-    if let Some(length) = address_length(rest) {
+    let (number, after) = rest.split_at(length);
+    if let [b'.', ..] = after
+        && let Some(length) = address_length(rest)
+    {
         return Token::Field(FieldKind::Id, length);
     }
-    let (number, after) = rest.split_at(length);
     let has_dot = digits(number) < length;
     let continues = matches!(after, [b'.' | b'-' | b'~' | b'+' | b'_', next, ..] if next.is_ascii_alphanumeric());
     let follows_name = is_in_word || matches!(before, [.., b'a'..=b'z' | b'A'..=b'Z', b'/']);
     if (has_dot && (continues || follows_name || is_short_version(before, number, after)))
         || is_before_code(before)
     {
-        let is_part = |byte: u8| byte.is_ascii_alphanumeric() || b".-~+_".contains(&byte);
-        return Token::Wording(run(rest, is_part));
+        let is_part = |byte: &&u8| byte.is_ascii_alphanumeric() || b".-~+_".contains(byte);
+        return Token::Wording(rest.iter().take_while(is_part).count());
     }
     let kind = if matches!(after, [b'%', ..]) { FieldKind::Percentage } else { FieldKind::Number };
     Token::Field(kind, length + size_length(after))
@@ -271,13 +300,26 @@ fn is_before_code(text: &[u8]) -> bool {
     {
         return true;
     }
-    let rest = rest.strip_suffix(b" with").unwrap_or(rest);
+    let ([rest @ .., b' ', b'w', b'i', b't', b'h'] | rest) = rest;
     let mut start = rest;
     while let [earlier @ .., b'a'..=b'z' | b'A'..=b'Z'] = start {
         start = earlier;
     }
     let word = rest.split_at(start.len()).1;
-    !word.is_empty() && BEFORE_CODE.iter().any(|it| word.eq_ignore_ascii_case(it.as_bytes()))
+    // The first letter rules out most words, and is cheaper to compare.
+    matches!(
+        word,
+        [b'c' | b'e' | b'h' | b'r' | b's' | b'v' | b'C' | b'E' | b'H' | b'R' | b'S' | b'V', ..]
+    ) && is_word_before_code(&word.to_ascii_lowercase())
+}
+
+#[rustfmt::skip]
+fn is_word_before_code(word: &[u8]) -> bool {
+    matches!(
+        word,
+        b"code" | b"errno" | b"error" | b"exit" | b"exitcode" | b"exited" | b"exitstatus" | b"http" | b"rc"
+            | b"release" | b"result" | b"returned" | b"signal" | b"status" | b"v" | b"version"
+    )
 }
 
 #[cfg(test)]

@@ -1,47 +1,32 @@
 //! Recognises numbers, sizes and times at the beginning of a text, as common programs print them.
 
-const MONTHS: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
-const WEEKDAYS: [&str; 7] =
-    ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 const DAY: f64 = 86_400.0;
 
-/// Returns the number of bytes at the beginning of a text that meet a condition.
-pub(super) fn run(text: &[u8], is_part: impl Fn(u8) -> bool) -> usize {
+pub(super) fn digits(text: &[u8]) -> usize {
     let mut rest = text;
-    while let [byte, after @ ..] = rest
-        && is_part(*byte)
-    {
+    while let [b'0'..=b'9', after @ ..] = rest {
         rest = after;
     }
     text.len() - rest.len()
 }
 
-pub(super) fn digits(text: &[u8]) -> usize {
-    run(text, |byte| byte.is_ascii_digit())
-}
-
 pub(super) fn letters(text: &[u8]) -> usize {
-    run(text, |byte| byte.is_ascii_alphabetic())
+    let mut rest = text;
+    while let [b'a'..=b'z' | b'A'..=b'Z', after @ ..] = rest {
+        rest = after;
+    }
+    text.len() - rest.len()
 }
 
 /// Returns the length of a decimal number, or 0.
 pub(super) fn number_length(text: &[u8]) -> usize {
-    let whole = digits(text);
-    match text.split_at(whole).1 {
-        [b'.', fraction @ ..] if whole > 0 && digits(fraction) > 0 => whole + 1 + digits(fraction),
+    let mut rest = text;
+    while let [b'0'..=b'9', after @ ..] = rest {
+        rest = after;
+    }
+    let whole = text.len() - rest.len();
+    match rest {
+        [b'.', b'0'..=b'9', fraction @ ..] if whole > 0 => whole + 2 + digits(fraction),
         _ => whole,
     }
 }
@@ -57,20 +42,22 @@ pub(super) fn size_length(after: &[u8]) -> usize {
 /// Returns the length of a duration, a date or a time of day. It may have several parts, as in
 /// `Mon Jan 4 09:12` or `2 days 3h`, because the number of parts differs between nodes too.
 pub(super) fn time_length(text: &[u8]) -> Option<usize> {
-    if !matches!(text, [b'0'..=b'9' | b'A'..=b'Z', ..]) {
+    // Most numbers are followed by neither a unit nor the rest of a date.
+    if !matches!(text.get(digits(text)), Some(b' ' | b'-'..=b':' | b'A'..=b'Z' | b'a'..=b'z')) {
         return None;
     }
     let (mut at, mut end) = (0, None);
     let (mut has_month, mut follows_month) = (false, false);
     loop {
         let rest = text.split_at(at).1;
-        let word = rest.split_at(letters(rest)).0;
-        let is_month = is_among(word, &MONTHS);
-        if is_month || is_among(word, &WEEKDAYS) {
+        let count = digits(rest);
+        let is_month = count == 0 && starts_with_month(rest);
+        if is_month || (count == 0 && starts_with_weekday(rest)) {
             // Without a number after it, `May` or `Sun` is an ordinary word.
-            at += word.len();
+            at += letters(rest);
+        } else if count == 0 {
+            return end;
         } else {
-            let count = digits(rest);
             let is_day = (1..=2).contains(&count) && (follows_month || is_day_of_date(rest));
             let day_or_year = (is_day || (has_month && count == 4)).then_some(count);
             let duration = || duration_part(rest).map(|(length, _)| length);
@@ -114,7 +101,11 @@ fn parse(number: &[u8]) -> Option<f64> {
 }
 
 fn separators(text: &[u8]) -> usize {
-    run(text, |byte| matches!(byte, b' ' | b',' | b'/'))
+    let mut rest = text;
+    while let [b' ' | b',' | b'/', after @ ..] = rest {
+        rest = after;
+    }
+    text.len() - rest.len()
 }
 
 /// Returns the word after a number, and its length including a space before it.
@@ -177,18 +168,27 @@ fn stamp_length(text: &[u8]) -> Option<usize> {
 /// Returns true if the number at the beginning of a text is followed by a month and a year.
 fn is_day_of_date(text: &[u8]) -> bool {
     let [b' ' | b'/', rest @ ..] = text.split_at(digits(text)).1 else { return false };
-    let (word, rest) = rest.split_at(letters(rest));
-    is_among(word, &MONTHS) && digits(rest.split_at(separators(rest)).1) == 4
+    let after = rest.split_at(letters(rest)).1;
+    starts_with_month(rest) && digits(after.split_at(separators(after)).1) == 4
 }
 
-/// Returns true if a word is one of these names, or its first three letters.
-fn is_among(word: &[u8], names: &[&str]) -> bool {
+#[rustfmt::skip]
+pub(super) fn starts_with_month(text: &[u8]) -> bool {
     matches!(
-        word,
-        [b'A' | b'D' | b'F' | b'J' | b'M'..=b'O' | b'S' | b'T' | b'W', b'a'..=b'z', _, ..]
-    ) && names.iter().any(|name| {
-        (word.len() == 3 || word.len() == name.len()) && name.as_bytes().starts_with(word)
-    })
+        text.split_at(letters(text)).0,
+        b"Jan" | b"Feb" | b"Mar" | b"Apr" | b"May" | b"Jun" | b"Jul" | b"Aug" | b"Sep" | b"Oct" | b"Nov" | b"Dec"
+            | b"January" | b"February" | b"March" | b"April" | b"June" | b"July" | b"August"
+            | b"September" | b"October" | b"November" | b"December"
+    )
+}
+
+#[rustfmt::skip]
+pub(super) fn starts_with_weekday(text: &[u8]) -> bool {
+    matches!(
+        text.split_at(letters(text)).0,
+        b"Mon" | b"Tue" | b"Wed" | b"Thu" | b"Fri" | b"Sat" | b"Sun"
+            | b"Monday" | b"Tuesday" | b"Wednesday" | b"Thursday" | b"Friday" | b"Saturday" | b"Sunday"
+    )
 }
 
 #[cfg(test)]
