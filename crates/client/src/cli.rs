@@ -79,7 +79,7 @@ async fn with_client(
     let result = match client(options, console, environment).await {
         Ok(mut client) => {
             let result = work(&mut Session::new(&mut client, console)).await;
-            client.close().await;
+            Box::pin(client.close()).await;
             result
         }
         Err(error) => Err(error),
