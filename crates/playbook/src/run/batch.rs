@@ -54,9 +54,11 @@ impl Run {
         if !step.uses(BATCH_NODES) {
             return Some(Batch { nodes: Vec::new(), started });
         }
-        let (nodes, refused): (Vec<_>, Vec<_>) =
-            self.alive(&batch.nodes).into_iter().partition(|node| is_safe_argument(node));
-        if !refused.is_empty() && !self.refuse_names(refused, path, out) {
+        let mut nodes = self.alive(&batch.nodes);
+        let refusal = |node: &Name| Some((node.clone(), self.reason_to_refuse(node)?));
+        let refused: BTreeMap<_, _> = nodes.iter().filter_map(refusal).collect();
+        nodes.retain(|node| !refused.contains_key(node));
+        if !refused.is_empty() && !self.refuse(refused, path, out) {
             return None;
         }
         if nodes.is_empty() {
@@ -67,10 +69,26 @@ impl Run {
         Some(Batch { nodes, started })
     }
 
+    /// Returns the reason why a step must not get the name of a node, if there is one.
+    fn reason_to_refuse(&self, node: &Name) -> Option<String> {
+        if !is_safe_argument(node) {
+            return Some(UNSAFE_NAME.to_owned());
+        }
+        // The step that a crash has left without a result may have been the check of a drained node.
+        let (last, unknown) = (self.touched.get(node)?, self.unknown.get(node)?);
+        unknown
+            .iter()
+            .any(|step| **step == **last)
+            .then(|| format!("the result of {last} is unknown"))
+    }
+
     /// Lets nodes fail before a step. Returns true if the rollout tolerates that.
-    fn refuse_names(&mut self, nodes: Vec<Name>, path: &str, out: &mut Vec<Action>) -> bool {
-        let failed: BTreeMap<_, _> =
-            nodes.into_iter().map(|node| (node, UNSAFE_NAME.to_owned())).collect();
+    fn refuse(
+        &mut self,
+        failed: BTreeMap<Name, String>,
+        path: &str,
+        out: &mut Vec<Action>,
+    ) -> bool {
         self.fail_nodes(&failed, path);
         let failure = self.rollout_around().and_then(|rolling| rolling.count(failed.keys()));
         let is_tolerated = failure.is_none();

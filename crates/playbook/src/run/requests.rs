@@ -171,12 +171,14 @@ impl Run {
         for node in unknown.iter().chain(asking.on_behalf_of()).filter(is_in_doubt) {
             self.unknown.entry(node.clone()).or_default().push(path.clone());
         }
-        let own = step.on.is_some() || !asking.request.is_for_nodes();
+        let failed = failed_nodes(asking);
+        let concerns_nodes = asking.request.is_for_nodes() || !asking.on_behalf_of().is_empty();
+        let own = step.on.is_some() || !concerns_nodes;
         let failure = match self.rollout_around().filter(|_| !own) {
             Some(rolling) => {
                 // A failed node is not restored, so a rollout during a freeze would drain the whole fleet.
                 let counts_all = rolling.has_named_batch;
-                let counted = bad.keys().filter(|it| counts_all || !disabled.contains(*it));
+                let counted = failed.keys().filter(|it| counts_all || !disabled.contains(*it));
                 let failure = rolling.count(counted);
                 self.has_passed_over_disabled_nodes |= !disabled.is_empty();
                 failure

@@ -244,3 +244,38 @@ fn simulation_reaches_the_nodes_that_a_command_gets() {
     let simulated = Trial::new(&world.playbook, world.setup).run(&Trouble::default());
     assert_eq!(Vec::from_iter(simulated.reached), names(&["eu00", "eu01"]));
 }
+
+#[test]
+fn command_that_fails_for_a_batch_counts_towards_stop_at() {
+    let probe = r#"{name: probe, command: [probe, "${batch.nodes}"]}"#;
+    for (stop_at, restored) in [(0, 0), (1, 2)] {
+        let text = rollout(&format!("batch: 1, stop_at: {stop_at}"), &[DRAIN, probe, RESTORE]);
+        let mut probes = 0;
+        let mut world = World::new(&text, &[("eu", 3)], |seen: &Seen| {
+            probes += usize::from(seen.step == "roll / probe");
+            if seen.step == "roll / probe" && probes == 1 {
+                Fate::Bad
+            } else {
+                Fate::Good(json!({}))
+            }
+        });
+
+        world.run();
+
+        assert_eq!(world.requests("roll / restore").len(), restored);
+    }
+}
+
+#[test]
+fn node_whose_check_was_skipped_after_a_crash_is_not_restored() {
+    let check = "{name: check, action: service.status, after_crash: skip}";
+    let text = rollout("batch: 1, stop_at: 1", &[DRAIN, check, RESTORE]);
+    for kill in 1..20 {
+        let mut world = World::new(&text, &[("eu", 1)], bad_if(|it| &*it.node == "eu00"));
+        world.kills = [kill].into();
+
+        world.run();
+
+        assert_eq!(world.requests("roll / restore"), [""; 0], "killed at {kill}");
+    }
+}

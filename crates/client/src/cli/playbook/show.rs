@@ -229,7 +229,7 @@ fn midway(text: &mut String, FullReport { report, midway, .. }: &FullReport) {
         // A good run has only failed ones, which the summary has named.
         State::Good | State::Running => return,
         State::Interrupted => "not failed, at",
-        State::Failed | State::Nobody => "healthy, after",
+        State::Failed | State::Nobody => "not failed, after",
     };
     if midway.is_empty() || report.changed_no_node() {
         return;

@@ -39,7 +39,7 @@ async fn stopped_run_names_its_drained_nodes() {
     let ended = site.run(&site.with_balancer("", "batch: 2"), &[]).await;
 
     assert_eq!((ended.code(), site.calls().as_str()), (2, "out a b\nin a b\nout c d\n"));
-    let left = "their steps:\n    healthy, after roll / change: c\n    failed: d\n";
+    let left = "their steps:\n    not failed, after roll / change: c\n    failed: d\n";
     assert!(ended.out.contains(left), "{ended:#?}");
     let nodes = site.nodes_of("x").await;
     let states = ["done", "passed", "failed", "missed"].map(|state| nodes[state].clone());
