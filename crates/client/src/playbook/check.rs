@@ -109,6 +109,15 @@ fn check_action(
             );
         }
     };
+    for (name, written) in inputs {
+        let is_list =
+            written.as_str().is_some_and(|text| text.replace(' ', "") == "${batch.nodes}");
+        if is_list && action.input.get(&name.to_lowercase()).is_some_and(|it| it.kind != "array") {
+            return Err(format!(
+                "${{batch.nodes}} is a list, but the input {name} does not take one"
+            ));
+        }
+    }
     let expanded = request.expand(values);
     let secret = expanded.secret_inputs(&request.expand(masked));
     let Request::Action { inputs: expanded, .. } = &expanded else { return Ok(()) };

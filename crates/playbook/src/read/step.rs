@@ -186,7 +186,7 @@ fn tries(reader: &mut Reader, table: &mut Table<'_>, step: &mut Step, place: Pla
         }
     }
     if let Some(field) = table.take("undo") {
-        let undo = undo(reader, &field, step.follow);
+        let undo = undo(reader, &field, step);
         step.undo_follow = undo.as_ref().and_then(|(_, follow)| *follow);
         step.undo = undo.map(|(request, _)| request);
         let here = matches!(&step.work, Work::Request(request) if !request.is_for_nodes());
@@ -285,11 +285,7 @@ fn retry(reader: &mut Reader, field: &Field<'_>) -> Option<Retry> {
 }
 
 /// Returns the request of an undo, and its `follow`.
-fn undo(
-    reader: &mut Reader,
-    field: &Field<'_>,
-    follow_of_step: Option<bool>,
-) -> Option<(Request, Option<bool>)> {
+fn undo(reader: &mut Reader, field: &Field<'_>, step: &Step) -> Option<(Request, Option<bool>)> {
     const UNDOES: [&str; 3] = ["action", "task", "command"];
     let mut table = reader.table(field)?;
     let kinds: Vec<_> = UNDOES.into_iter().filter(|kind| table.has(kind)).collect();
@@ -301,8 +297,15 @@ fn undo(
     if *kind == "action" {
         // Unless it is followed, a shell command succeeds whatever its exit code.
         let action = table.take("action").and_then(|field| characters(field.node));
-        let inherited =
-            follow_of_step.filter(|_| matches!(action, Some("shell.run" | "shell.start")));
+        let inherits = match action {
+            Some("shell.run") => true,
+            // After any other step, `shell.start` may be meant to leave a process running.
+            Some("shell.start") => {
+                matches!(&step.work, Work::Request(Request::Action { action, .. }) if action == "start")
+            }
+            Some(_) | None => false,
+        };
+        let inherited = step.follow.filter(|_| inherits);
         own_follow = follow(reader, &mut table).or(inherited);
     }
     let request = request(reader, &mut table, kind, own_follow);

@@ -261,21 +261,13 @@ impl Asking {
         }
     }
 
-    /// Adopts the terms on which the journal says that the request was sent. An earlier release may have had
-    /// another default timeout, or may not have followed an undo.
+    /// Adopts the timeout with which the journal says that the request was sent. An earlier release may have had
+    /// another default.
     pub(super) fn keep_as_sent(&mut self, sent: &Asked) {
         if let State::Sent { deadline } = &mut self.state {
             *deadline = deadline.saturating_sub(self.timeout).saturating_add(sent.timeout);
         }
         self.timeout = sent.timeout;
-        // Work that was not followed cannot be found again, so `after_crash` must decide about it.
-        if self.request.outlasts_its_reply() && !sent.request.outlasts_its_reply() {
-            for request in [&mut self.request].into_iter().chain(self.plain.as_deref_mut()) {
-                if let Request::Action { follow, .. } = request {
-                    *follow = false;
-                }
-            }
-        }
     }
 
     /// Sends the request again, with the same id, to the nodes without an answer.

@@ -279,3 +279,17 @@ fn node_whose_check_was_skipped_after_a_crash_is_not_restored() {
         assert_eq!(world.requests("roll / restore"), [""; 0], "killed at {kill}");
     }
 }
+
+#[test]
+fn undo_that_starts_a_process_is_followed_only_after_a_followed_start() {
+    for (action, is_followed) in [("shell.run", false), ("shell.start", true)] {
+        let step =
+            format!("{{name: a, action: {action}, follow: true, undo: {{action: shell.start}}}}");
+        let mut world = World::new(&rollout("", &[&step]), &[("eu", 1)], bad_if(|_| false));
+
+        world.run();
+
+        let undo = world.requests("roll / a").pop().unwrap();
+        assert_eq!(undo.contains("shell.start (followed)"), is_followed, "{undo}");
+    }
+}

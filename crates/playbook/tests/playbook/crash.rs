@@ -74,7 +74,7 @@ fn stored_run_keeps_its_timeout_although_its_undo_is_now_followed() {
         format!(
             "{{playbook: 1, name: x, nodes: {{all: {{}}}}, always: [{{name: end, command: [end]}}], \
              steps: [{{name: a, on: all, action: puppet.runonce, follow: true, \
-             undo: {{action: shell.start{follow}}}}}]}}"
+             undo: {{action: shell.run{follow}}}}}]}}"
         )
     };
     // Until 0.9.0, an undo without that key was not followed.

@@ -155,3 +155,15 @@ async fn overdue_command_gets_its_result_while_the_other_slots_are_in_use() {
     assert_eq!((ended.code(), runs(NODES)), (0, [1; 4]), "{ended:?}");
     assert!(start_of("c.far.us") - start_of("b") >= 20 * SECOND);
 }
+
+#[tokio::test(start_paused = true)]
+async fn nodes_of_a_batch_are_refused_as_the_text_of_a_command() {
+    let (site, _us) = Site::with_puppet().await;
+    let step =
+        r#"{name: up, action: shell.run, inputs: {command: "${batch.nodes}"}, follow: true}"#;
+    let rollout = format!("{{name: roll, on: fleet, rollout: {{batch: 1}}, steps: [{step}]}}");
+
+    let ended = site.run(&site.playbook("{}", &rollout), &[]).await;
+
+    assert!(ended.code() == 64 && ended.err.contains("does not take one"), "{ended:?}");
+}
