@@ -10,6 +10,9 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::Command;
 
+/// The words before a line of standard output in a failure, by which jobs and reports find and omit it.
+const BEFORE_STANDARD_OUTPUT: &str = ", after printing: ";
+
 /// A program with its arguments.
 pub(crate) struct Program<'a> {
     /// The program, followed by its arguments.
@@ -157,10 +160,16 @@ impl Drop for Group {
 
 /// Adds the last line that a program printed to a description of its failure.
 fn with_last_line(failure: String, stderr: &Printed, stdout: &Printed) -> String {
-    match stderr.last_line().or_else(|| stdout.last_line()) {
-        Some(line) => format!("{failure}: {line}"),
-        None => failure,
+    match (stderr.last_line(), stdout.last_line()) {
+        (Some(line), _) => format!("{failure}: {line}"),
+        (None, Some(line)) => format!("{failure}{BEFORE_STANDARD_OUTPUT}{line}"),
+        (None, None) => failure,
     }
+}
+
+/// Returns a text that ends with the failure of a program, without any line of its standard output.
+pub(crate) fn without_standard_output(text: &str) -> &str {
+    text.split_once(BEFORE_STANDARD_OUTPUT).map_or(text, |(failure, _)| failure)
 }
 
 #[cfg(test)]

@@ -45,7 +45,9 @@ pub(crate) fn without_colours(text: &str) -> Cow<'_, str> {
 pub(crate) fn colour_length(text: &[u8]) -> Option<usize> {
     let parameters = text.strip_prefix(b"\x1b[")?;
     let count = parameters.iter().position(|byte| !matches!(byte, b'0'..=b'9' | b';' | b':'))?;
-    (parameters.get(count) == Some(&b'm')).then_some(text.len() - parameters.len() + count + 1)
+    let rest = parameters.get(count..)?.strip_prefix(b"m")?;
+    // grep and gcc also clear the rest of the line after each colour.
+    Some(text.len() - rest.strip_prefix(b"\x1b[K").unwrap_or(rest).len())
 }
 
 /// Joins the lines of a message, and replaces characters that could control the terminal. With line

@@ -20,6 +20,7 @@ const RECOGNISED: usize = 8;
 const NOTE: &str = "\n[cut here: ";
 
 const ELLIPSIS: char = '…';
+const ESCAPE: char = '\u{1b}';
 
 /// The secret inputs of a playbook or task, in the forms in which answers and messages may repeat them.
 #[derive(Clone, Default)]
@@ -51,7 +52,16 @@ impl Mask {
 
     /// Masks the secrets in a text.
     pub fn text(&self, text: &str) -> String {
-        self.0.iter().fold(text.to_owned(), |text, secret| mask_one(&text, secret))
+        let mask = |text: &str| {
+            self.0.iter().fold(text.to_owned(), |text, secret| mask_one(&text, secret))
+        };
+        let masked = mask(text);
+        if self.is_empty() || !masked.contains(ESCAPE) {
+            return masked;
+        }
+        // A program may have coloured a part of a secret, which would be whole again without the colours.
+        let plain = without_control_sequences(&masked);
+        Some(mask(&plain)).filter(|again| *again != plain).unwrap_or(masked)
     }
 
     /// Masks the secrets in a value: in texts and keys, and numbers and booleans that are secrets.
@@ -114,6 +124,17 @@ fn add_forms(text: &str, forms: &mut Vec<String>) {
         forms.push(part.split_whitespace().collect::<Vec<_>>().join(" "));
         forms.push(part.to_owned());
     }
+}
+
+/// Removes the sequences that begin with `ESC [`, such as colours.
+fn without_control_sequences(text: &str) -> String {
+    let mut parts = text.split("\u{1b}[");
+    let first = parts.next().unwrap_or_default();
+    let rests = parts.map(|part| {
+        let rest = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';' || c == ':');
+        rest.strip_prefix(|c: char| c.is_ascii_alphabetic()).unwrap_or(rest)
+    });
+    [first].into_iter().chain(rests).collect()
 }
 
 fn unquoted(text: &str) -> String {

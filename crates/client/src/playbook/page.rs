@@ -15,6 +15,7 @@ use serde_json::Value;
 use super::describe::unfinished_nodes;
 use super::report::{Answered, Report, Requested};
 use crate::last_lines::LastLines;
+use crate::program::without_standard_output;
 use crate::puppet_run::{RESOURCES, RESOURCES_INCOMPLETE};
 
 const STYLE: &str = include_str!("page.css");
@@ -133,7 +134,7 @@ fn problems(report: &Report) -> Markup {
             table {
                 @for left in &report.left {
                     @let nodes: Vec<_> = left.nodes.iter().map(|node| name(node)).collect();
-                    tr { td { (left.step) } td { (nodes.join(", ")) } td { (left.why) } }
+                    tr { td { (left.step) } td { (nodes.join(", ")) } td { (without_quoted_output(&left.why)) } }
                 }
             }
         }
@@ -171,7 +172,16 @@ fn answer(node: &str, answered: &Answered) -> Markup {
         (None, _) => "no answer".to_owned(),
         (Some(0), "") if answered.data.is_null() => "good".to_owned(),
         (Some(_), "") => without_output(&answered.data).to_string(),
-        (Some(_), message) => answered.last_lines(node).stored_with(message),
+        (Some(status), message) => {
+            let lines = answered.last_lines(node);
+            // Without `follow`, the agent calls a failed command OK.
+            let is_hidden = status == 0 && !lines.lines().is_empty();
+            lines.stored_with(if is_hidden {
+                "the command failed"
+            } else {
+                without_standard_output(message)
+            })
+        }
     };
     let class = if answered.status == Some(0) { "good" } else { "bad" };
     let at = answered.at_ms.map(took).unwrap_or_default();
@@ -186,13 +196,13 @@ fn without_output(data: &Value) -> Value {
     kept.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-/// Returns the reason for a failure without the output that a failed `expect` quotes.
+/// Returns the reason for a failure without the output that a failed `expect` or program quotes.
 fn without_quoted_output(why: &str) -> Cow<'_, str> {
     static QUOTED: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#"\b((?:stdout|stderr|resources)(?:\.[0-9]+)?) is "(\\.|[^"\\])*""#)
             .expect("the expression is valid")
     });
-    QUOTED.replace_all(why, "$1 is not shown here")
+    QUOTED.replace_all(without_standard_output(why), "$1 is not shown here")
 }
 
 fn name(node: &str) -> &str {

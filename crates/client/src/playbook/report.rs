@@ -272,10 +272,10 @@ impl Report {
         nodes.any(|node| &**node != HERE)
     }
 
-    /// Returns what each failed node has printed last, in the last attempt of the step that it has failed.
+    /// Returns what each failed node has printed last, in the last attempt of the step or undo that it has failed.
     pub(crate) fn last_lines(&self) -> BTreeMap<&str, LastLines> {
         let mut last_lines = BTreeMap::new();
-        for request in self.requests.iter().filter(|request| request.purpose == Purpose::Do) {
+        for request in &self.requests {
             let step = format!("{}:", request.step);
             for (node, answered) in &request.nodes {
                 if self.failed.get(node).is_some_and(|why| why.starts_with(&step)) {

@@ -195,7 +195,13 @@ pub(super) fn add_results(
 ) {
     let results = Results::of(playbook, report);
     let ended = job.end_run(&report.run, results.to_blame(), |node| results.of_node(node.as_str()));
-    if let Err(error) = ended.and_then(|()| job.add_review(review::review(job.progress(), store))) {
+    for (node, details) in results.details() {
+        if job.progress().state(&node) == Some(crate::job::State::Failed) {
+            job.set_details(&node, details.kind, details.text);
+        }
+    }
+    let saved = ended.and_then(|()| job.save_pending_results());
+    if let Err(error) = saved.and_then(|()| job.add_review(review::review(job.progress(), store))) {
         console.warn(&one_line(&error));
     }
     report.job = job.summary();

@@ -25,6 +25,9 @@ fn shell(name: &str, body: &Value) -> Vec<String> {
         "mute" => (1, "private key is missing", String::new()),
         // The line is cut in the middle of the secret.
         "leaky" => (1, "", format!("{} {SECRET} {}", "a".repeat(130), "b".repeat(400))),
+        "colourful" => {
+            (1, "", SECRET.replace("horse", "\u{1b}[01;31m\u{1b}[Khorse\u{1b}[m\u{1b}[K"))
+        }
         _ => (0, "private", "a warning".to_owned()),
     };
     vec![ok(body, json!({"success": true, "exitcode": code, "stdout": stdout, "stderr": stderr}))]
@@ -138,4 +141,39 @@ async fn page_has_no_titles_of_changed_resources() {
     let page = fs::read_to_string(page).unwrap();
     assert!(ended.out.contains("User[private]"), "{ended:?}");
     assert!(page.contains("changed_resources") && !page.contains("private"), "{page}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn secret_with_a_coloured_part_is_masked() {
+    let (site, _us) = site(&["colourful"]).await;
+    for text in play(&site, "follow: true").await {
+        assert!(text.contains("********") && !text.contains("battery"), "{text}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_undo_shows_its_last_lines() {
+    let (site, _us) = site(&["locked"]).await;
+
+    let keys = "follow: false, undo: {action: shell.run, inputs: {command: y}, follow: true}";
+    let [out, ..] = play(&site, keys).await;
+
+    assert!(out.contains("| table locked"), "{out}");
+}
+
+#[tokio::test]
+async fn standard_output_of_a_local_command_is_shown_but_not_kept() {
+    let (site, _us) = site(&["good"]).await;
+    let script = site.write("drain", "echo private; exit 1");
+    let step = format!(r#"{{name: drain, command: [sh, {script}, "${{batch.nodes}}"]}}"#);
+    let rollout = format!("{{name: roll, on: fleet, rollout: {{batch: 1}}, steps: [{step}]}}");
+
+    let ended = site.run(&format!("{} --job up", site.playbook("{}", &rollout)), &[]).await;
+
+    let page = site.write("run.html", "");
+    site.run(&format!("playbook show --html {page}"), &[]).await;
+    assert!(ended.out.contains("private"), "{ended:?}");
+    for kept in [site.file_of("up").await, page].map(|file| fs::read_to_string(file).unwrap()) {
+        assert!(kept.contains("exit code 1") && !kept.contains("private"), "{kept}");
+    }
 }

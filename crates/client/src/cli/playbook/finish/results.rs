@@ -7,6 +7,8 @@ use antiphon_wire::Identity;
 
 use crate::job::{NodeResult, State};
 use crate::playbook::{self, Answered, Playbook, Purpose, Report, Work};
+use crate::program::without_standard_output;
+use crate::puppet_run::FailureDetails;
 use crate::tasks::UNREPORTED;
 
 /// The results of the nodes of a run that has ended.
@@ -62,9 +64,9 @@ impl Asked<'_> {
     fn message(&self, node: &str, reason: &str, run: &str) -> String {
         let mut steps = self.steps.iter().rev();
         match steps.find(|(step, _)| is_about(reason, step)) {
-            Some((step, answer)) if answer.status != Some(0) => {
-                answer.last_lines(node).stored_with(&format!("{step}: {}", answer.message))
-            }
+            Some((step, answer)) if answer.status != Some(0) => answer
+                .last_lines(node)
+                .stored_with(&format!("{step}: {}", without_standard_output(&answer.message))),
             Some((step, _)) => format!("{step}: not as expected; see antiphon playbook show {run}"),
             None => format!("see antiphon playbook show {run}"),
         }
@@ -95,6 +97,15 @@ impl<'a> Results<'a> {
         let complete = if is_good { BTreeSet::new() } else { complete(playbook, report) };
         let skipped = report.skipped.iter().map(|node| &**node).collect();
         Self { report, asked, skipped, complete, not_undone }
+    }
+
+    /// Returns the further failures of each node that has failed a followed Puppet run.
+    pub(super) fn details(&self) -> impl Iterator<Item = (Identity, FailureDetails)> {
+        self.report.failed.iter().filter_map(|(node, reason)| {
+            let mut steps = self.asked.get(&**node)?.steps.iter().rev();
+            let (_, answer) = steps.find(|(step, _)| is_about(reason, step))?;
+            Some((node.parse().ok()?, FailureDetails::of(node, answer.data.as_object()?)?))
+        })
     }
 
     pub(super) fn has_asked(&self, node: &str) -> bool {
