@@ -189,7 +189,7 @@ mod tests {
     async fn a_program_that_fails_is_named_with_its_last_line() {
         for (script, message) in [
             ("echo a; echo b >&2; exit 3", "sh failed: exit code 3: b"),
-            ("printf 'a\\nb\\n'; exit 1", "sh failed: exit code 1: b"),
+            ("printf 'a\\nb\\n'; exit 1", "sh failed: exit code 1, after printing: b"),
             ("exit 1", "sh failed: exit code 1"),
         ] {
             let words = shell(script);

@@ -70,7 +70,11 @@ impl Columns {
         }
         let mut all: BTreeMap<String, Vec<String>> =
             serde_json::from_str(LISTED).expect("the built-in list is valid");
-        let listed = all.remove(&format!("{agent} {}", action.name));
+        // With `--wait`, `shell start` has the outputs of `run`, and a handle that differs on every node.
+        let is_like_run =
+            agent == "shell" && action.name == "start" && action.output.contains_key("exitcode");
+        let listed =
+            all.remove(&format!("{agent} {}", if is_like_run { "run" } else { &action.name }));
         let summaries = action.aggregate.iter().filter(|aggregate| {
             matches!(aggregate.function.as_str(), "summary" | "boolean_summary")
         });

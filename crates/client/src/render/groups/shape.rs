@@ -33,8 +33,18 @@ use crate::grouping::Members;
 pub(super) const LEGEND: &str = "<...> marks what differs within a row";
 
 /// The parts of the names of outputs whose values are always compared exactly.
-const EXACT_OUTPUTS: [&str; 8] =
-    ["code", "ensure", "exit", "release", "result", "state", "status", "version"];
+const EXACT_OUTPUTS: [&str; 10] = [
+    "code",
+    "ensure",
+    "exit",
+    "release",
+    "resources",
+    "result",
+    "state",
+    "status",
+    "version",
+    "would_change",
+];
 
 /// Some rows, by their wordings. Limit: these rows, and [`fields::FIELDS_MAX`] fields for each.
 pub(super) struct Wordings<'r, 'g> {

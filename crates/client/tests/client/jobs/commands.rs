@@ -167,3 +167,15 @@ async fn nodes_of_a_batch_are_refused_as_the_text_of_a_command() {
 
     assert!(ended.code() == 64 && ended.err.contains("does not take one"), "{ended:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn equal_results_of_long_commands_share_a_row_without_their_handles() {
+    let (site, _us) = Site::with_puppet().await;
+
+    let ended = site.run_with_options("req shell start command=x --wait --group").await;
+
+    assert!(
+        ended.out.contains("upgraded") && !ended.out.to_lowercase().contains("handle"),
+        "{ended:?}"
+    );
+}

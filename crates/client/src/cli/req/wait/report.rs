@@ -51,15 +51,23 @@ impl ReqArgs {
         session.named_after_table =
             end.window.missed().take(NAMED).map(ToString::to_string).collect();
         let is_empty = results.is_empty() && absent.is_empty();
+        let mut notes = if view.is_grouped {
+            settings.work.table_notes(&results, settings)
+        } else {
+            Vec::new()
+        };
+        // At a terminal, long notes come first, because they would push the table off the screen.
+        let is_at_terminal = session.client.terminal.is_some();
+        for note in notes.extract_if(.., |note| is_at_terminal && note.contains('\n')) {
+            session.console.print(&format!("{note}\n"))?;
+        }
         let mut verdict = Verdict::Good;
         if !is_empty || view.is_grouped || self.format.is_document() {
             let report = Report { action: &plan.action, view, gathered: &gathered, found, absent };
             verdict = self.print(report, session).await?;
         }
-        if view.is_grouped {
-            for note in settings.work.table_notes(&results, settings) {
-                session.console.print(&format!("{note}\n"))?;
-            }
+        for note in notes {
+            session.console.print(&format!("{note}\n"))?;
         }
         for warning in settings.work.warnings(&results, settings) {
             session.console.warn(&warning);

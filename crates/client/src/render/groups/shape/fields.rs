@@ -317,8 +317,8 @@ fn is_before_code(text: &[u8]) -> bool {
 fn is_word_before_code(word: &[u8]) -> bool {
     matches!(
         word,
-        b"code" | b"errno" | b"error" | b"exit" | b"exitcode" | b"exited" | b"exitstatus" | b"http" | b"rc"
-            | b"release" | b"result" | b"returned" | b"signal" | b"status" | b"v" | b"version"
+        b"code" | b"curl" | b"errno" | b"error" | b"exit" | b"exitcode" | b"exited" | b"exitstatus" | b"http"
+            | b"rc" | b"release" | b"result" | b"returned" | b"signal" | b"status" | b"v" | b"version"
     )
 }
 

@@ -101,11 +101,22 @@ fn numbers_apart<'t>(values: &[&'t str], nodes: &[u64], all: u64, majority: Majo
     let usual = usual(values, nodes, majority);
     match (few(values, nodes), usual) {
         (Some(_), Some(_)) => Apart::All,
+        (Some(counts), None) if counts.iter().all(|(value, _)| may_be_version_or_status(value)) => {
+            Apart::All
+        }
         (Some(counts), None) => {
             let rare = counts.into_iter().filter(|(_, count)| count * RARE_ONE_IN <= all);
             Apart::Only(rare.map(|(value, _)| value).collect())
         }
         (None, usual) => Apart::Only(Vec::from_iter(usual)),
+    }
+}
+
+/// Returns true for a number such as `1.24`, or one in the range of HTTP's status codes.
+fn may_be_version_or_status(number: &str) -> bool {
+    match number.split_once('.') {
+        Some((_, fraction)) => fraction.bytes().all(|byte| byte.is_ascii_digit()),
+        None => number.parse().is_ok_and(|status: u16| (100..600).contains(&status)),
     }
 }
 

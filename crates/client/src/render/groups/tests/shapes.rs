@@ -206,3 +206,17 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn versions_and_statuses_that_divide_the_fleet_evenly_are_not_merged() {
+    for values in [["nginx 1.18", "nginx 1.24"], ["200", "503"], ["curl: (6)", "curl: (60)"]] {
+        let entries = fleet(
+            20,
+            |_, number| json!({"exitcode": 0, "stdout": format!("{} with pid {}", values[number % 2], 7000 + number * 13)}),
+        );
+
+        let text = table("shell run", &entries, TERMINAL);
+
+        assert!(values.iter().all(|value| text.contains(&format!("{value} with pid <"))), "{text}");
+    }
+}
