@@ -12,7 +12,7 @@ use antiphon_identity::{CredentialFiles, Credentials, CredentialsError, TrustBun
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DistinguishedName,
     DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose,
-    RevokedCertParams, SanType, SerialNumber, date_time_ymd,
+    PKCS_ECDSA_P256_SHA256, RevokedCertParams, SanType, SerialNumber, date_time_ymd,
 };
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use rustls::server::WebPkiClientVerifier;
@@ -51,7 +51,7 @@ pub struct Issued {
 
 impl Authority {
     pub fn new(name: &str) -> Self {
-        Self::self_signed(ca_params(name), KeyPair::generate().unwrap())
+        Self::self_signed(ca_params(name), KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap())
     }
 
     /// Reads a CA from `ca.pem` and `ca-key.pem` in a folder, which stays unchanged.
@@ -74,7 +74,7 @@ impl Authority {
 
     /// Returns a new CA that this one has signed.
     pub fn intermediate(&self, name: &str) -> Self {
-        self.sign_ca(name, KeyPair::generate().unwrap())
+        self.sign_ca(name, KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap())
     }
 
     fn sign_ca(&self, name: &str, key: KeyPair) -> Self {
@@ -101,7 +101,7 @@ impl Authority {
         let mut params = ca_params(name);
         (params.not_before, params.not_after) =
             (date_time_ymd(2000, 1, 1), date_time_ymd(2001, 1, 1));
-        Self::self_signed(params, KeyPair::generate().unwrap())
+        Self::self_signed(params, KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap())
     }
 
     /// Returns a list of revoked certificates of this CA, in PEM. If `stale`, its next update was
@@ -234,7 +234,7 @@ impl Subject {
         params.distinguished_name = DistinguishedName::new();
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ClientAuth, ExtendedKeyUsagePurpose::ServerAuth];
-        Self { params, key: KeyPair::generate().unwrap() }
+        Self { params, key: KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap() }
     }
 
     pub fn uri(uri: &str) -> Self {

@@ -1,6 +1,8 @@
 //! Generation of keys, and of certificate requests for them.
 
-use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, SanType};
+use rcgen::{
+    CertificateParams, DistinguishedName, DnType, KeyPair, PKCS_ECDSA_P256_SHA256, SanType,
+};
 
 use super::config::{KeyType, Subject};
 use super::error::VaultError;
@@ -29,7 +31,7 @@ impl Request {
 
 fn key(kind: KeyType) -> Result<KeyPair, VaultError> {
     match kind {
-        KeyType::EcdsaP256 => KeyPair::generate().map_err(failed),
+        KeyType::EcdsaP256 => KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(failed),
         KeyType::Rsa2048 => rsa_key::generate().map_err(failed),
     }
 }
@@ -51,4 +53,14 @@ fn params(subject: &Subject) -> Result<CertificateParams, rcgen::Error> {
 
 fn failed(error: impl ToString) -> VaultError {
     VaultError::Key { detail: error.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ecdsa_key_is_on_the_configured_curve() {
+        assert_eq!(key(KeyType::EcdsaP256).unwrap().algorithm(), &PKCS_ECDSA_P256_SHA256);
+    }
 }

@@ -1,7 +1,7 @@
 //! Loading of credentials, and the errors if it fails.
 
 use antiphon_identity::{Credentials, CredentialsError, TrustError, UnixTime};
-use rcgen::{KeyPair, PKCS_ECDSA_P384_SHA384, PKCS_ED25519};
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519};
 
 use crate::golden;
 use crate::pki::{Authority, Issued, Subject, YEAR_2000, at};
@@ -35,7 +35,7 @@ fn keys_are_not_printed() {
 fn every_kind_of_key_is_read() {
     let ca = Authority::new("ca");
     let keys = [
-        KeyPair::generate().unwrap(),
+        KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap(),
         KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap(),
         KeyPair::generate_for(&PKCS_ED25519).unwrap(),
         KeyPair::from_pem(&golden::key("alice.mcollective-key.pem")).unwrap(),

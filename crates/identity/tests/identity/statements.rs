@@ -6,7 +6,7 @@ use antiphon_identity::{
     CommonName, Context, Credentials, Signature, Statement, StatementVerifier, VerifyError,
 };
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, CodeSigning, ServerAuth};
-use rcgen::{KeyPair, PKCS_ECDSA_P384_SHA384, PKCS_ED25519};
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519};
 
 use crate::golden;
 use crate::pki::{Authority, Subject, YEAR_2000, at, names};
@@ -36,7 +36,7 @@ fn refusal(ca: &Authority, statement: &Statement<'_>) -> &'static str {
 fn every_kind_of_key_signs_and_is_believed() {
     let ca = Authority::new("ca");
     let keys = [
-        (0x0403, KeyPair::generate().unwrap()),
+        (0x0403, KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap()),
         (0x0503, KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap()),
         (0x0807, KeyPair::generate_for(&PKCS_ED25519).unwrap()),
         (0x0804, KeyPair::from_pem(&golden::key("n1.example.net-key.pem")).unwrap()),
