@@ -33,6 +33,8 @@ async fn pipeline_fails_for_a_failed_run_but_not_for_disabled_or_offline_nodes()
     let misspelt = fleet.user.run_as_cron(&script(3).replace("roles::web", "roles::wbe")).await;
     assert_eq!(misspelt.code, Some(2), "{misspelt:#?}");
 
+    // One node succeeds, so the script gets as far as its second run, which must still fail.
+    fleet.expect(&format!("req puppet enable -I {DISABLED_WEB}"), 0).await;
     fs::write(fleet.fabric.lab.dir().join("eu/puppet-error"), "Unknown variable: 'prot'").unwrap();
     let broken = fleet.user.run_as_cron(&script(2)).await;
     assert_eq!(broken.code, Some(2), "{broken:#?}");
