@@ -60,7 +60,8 @@ async fn last_screen_names_the_odd_node_and_the_missed_ones() {
     for row in [
         "ENSURE NODES ap eu us WHICH (.example.net)",
         "3.0.9-1 1 1 - - n2.ap",
-        "missed (offline) 2 - - 2 n[2-3].us",
+        "missed (offline) 2 - - 2 named below",
+        "Missed in us: n2.us.example.net, n3.us.example.net (stopped)",
     ] {
         assert!(has_row(&screen, row), "{row}:\n{screen}");
     }
