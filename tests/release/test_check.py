@@ -96,7 +96,8 @@ class ReleaseCheck(unittest.TestCase):
     def test_change_repeats_only_the_steps_that_use_the_file(self):
         self.check()
         real = {"test", "test-real", "test-upgrade", "test-regions", "test-sites", "soak-real"}
-        real |= {"test-buckets", "test-choria", "test-causes", "test-outdated", "test-rollouts"}
+        real |= {"test-buckets", "test-choria", "test-causes", "test-outdated"}
+        real |= {"test-rollouts", "test-balancer"}
         self.assertEqual(self.repeated_after("tests/real/audit.rs"), real)
         self.assertEqual(self.repeated_after("tests/network/lines/site.py"), {"test-chaos", "test-network"})
         self.assertEqual(self.repeated_after("bench/README.md"), set())
