@@ -34,7 +34,7 @@ pub struct LogLine<'a> {
     pub message: &'a str,
 }
 
-/// What a run has done to a resource, in ascending order of importance.
+/// The effect of a run on a resource, in ascending order of importance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ResourceChange {
     /// The resource would be refreshed. Puppet does not count it as out of sync.

@@ -52,7 +52,7 @@ pub(crate) struct FailureDetails {
 }
 
 impl FailureDetails {
-    /// Reads the outputs of a result. Returns `None` if its message says everything.
+    /// Reads the outputs of a result. Returns `None` if they add nothing to its message.
     pub(crate) fn of(node: &str, outputs: &Data) -> Option<Self> {
         let failures = RunFailure::in_outputs(outputs);
         let has_quotes = failures.iter().any(|failure| !failure.quoted.is_empty());

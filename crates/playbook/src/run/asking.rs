@@ -261,7 +261,7 @@ impl Asking {
         }
     }
 
-    /// Adopts the timeout with which the journal says that the request was sent. An earlier release may have had
+    /// Adopts the timeout that the journal has recorded for the request. An earlier release may have had
     /// another default.
     pub(super) fn keep_as_sent(&mut self, sent: &Asked) {
         if let State::Sent { deadline } = &mut self.state {

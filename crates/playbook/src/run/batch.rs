@@ -27,7 +27,7 @@ impl Run {
 
     /// Sets the time for the batches that begin from now on.
     ///
-    /// The time since the start of the run cannot replace it. It stands still while the host is suspended,
+    /// The time since the start of the run cannot replace it. It does not advance while the host is suspended,
     /// and an early `${batch.started}` would let a node pass for rebooted.
     pub fn set_clock(&mut self, seconds_since_1970: u64) {
         self.clock = self.clock.and(Some(seconds_since_1970));

@@ -49,9 +49,9 @@ pub(super) struct Screen {
     failures: usize,
     /// The kinds of failure that a log has. Limit: [`FAILURES_SHOWN`], and one more.
     logged: BTreeSet<String>,
-    /// True if the user has been told why no node starts.
+    /// True once the screen has explained why no node starts.
     has_explained_stall: bool,
-    /// The silent nodes that the user was last told of.
+    /// The silent nodes in the last progress message.
     awaited: String,
 }
 
