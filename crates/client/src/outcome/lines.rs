@@ -146,7 +146,7 @@ fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
     for (state, text) in [
         (State::Failed, "have failed and will not get the request again"),
         (State::Passed, "completed only part of the playbook and will not run it again"),
-        (State::Running, "started the task but have not reported a result"),
+        (State::Running, "started their work but have not reported a result"),
     ] {
         let Some(nodes) = names(job.other_nodes_in_state(state)) else { continue };
         lines.push(format!("warning: check these nodes, which {text}: {nodes}"));

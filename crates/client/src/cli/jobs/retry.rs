@@ -24,7 +24,7 @@ pub struct RetryArgs {
     /// The nodes that have failed, and those whose steps were undone [default, without --silent]
     #[arg(long)]
     pub failed: bool,
-    /// The silent and running nodes; they may have run the action already
+    /// The silent nodes and those with a running task; they may have run the action already
     #[arg(long)]
     pub silent: bool,
 }
