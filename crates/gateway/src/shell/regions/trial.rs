@@ -115,7 +115,7 @@ impl Shell {
             format!(
                 "regions.signers: too few of these keys have signed the admission of {region}, so this \
                  gateway would carry nothing: first sign the list, as in \
-                 docs/signed-list.md#who-may-sign, or add --force"
+                 docs/signed-list.md#who-may-sign, or run antiphon gateway reload --force"
             )
         })
     }
