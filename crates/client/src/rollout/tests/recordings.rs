@@ -1,4 +1,4 @@
-//! Replays the replies that Choria's agent has given with real Puppet and OpenVox.
+//! Replays the replies that Choria's agent has given with a real Puppet.
 
 use super::*;
 
