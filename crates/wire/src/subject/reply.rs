@@ -28,8 +28,8 @@ impl ReplySubject {
         caller: &CallerId,
         request: &RequestId,
     ) -> Result<Self, IdError> {
-        let hash = Md5::digest(caller.as_str());
-        Self::try_from(format!("{collective}.reply.{hash:x}.{request}"))
+        let hash = u128::from_be_bytes(Md5::digest(caller.as_str()).into());
+        Self::try_from(format!("{collective}.reply.{hash:032x}.{request}"))
     }
 
     /// Returns the collective, which is the client's main one.
