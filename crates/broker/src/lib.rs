@@ -1,6 +1,6 @@
 //! NATS adapter: the connection to a region's broker, behind two enums and two bounded channels.
 //!
-//! [`connect`] starts the real adapter, and [`MemoryBroker`] an in-memory one. Both return a
+//! [`connect`] starts the real adapter, and `MemoryBroker` one for tests. Both return a
 //! [`Broker`]. The caller sends [`BrokerCommand`]s and receives [`BrokerEvent`]s. It must keep
 //! receiving while it sends, because both channels are bounded.
 //!
@@ -76,6 +76,7 @@ mod denied;
 mod driver;
 mod duplicates;
 mod limits;
+#[cfg(feature = "in-memory")]
 pub mod memory;
 pub mod monitor;
 pub mod port;
@@ -94,6 +95,7 @@ pub use batches::BatchReceiver;
 pub use broker::{Broker, connect};
 pub use budget::{MemoryBudget, MemoryPermit};
 pub use config::{BrokerConfig, ConfigError, TlsOptions};
+#[cfg(feature = "in-memory")]
 pub use memory::MemoryBroker;
 pub use monitor::{
     ClosedConnection, Coverage, Hindrance, Listener, MonitorError, MonitorPages, MonitorUrl,

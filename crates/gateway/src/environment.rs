@@ -25,7 +25,6 @@ use crate::{
     credentials::{
         certificates::OwnCertificates, link_rules::LinkRules, renewal::Files, tls_files::TlsFiles,
     },
-    link::memory::MemoryTransport,
 };
 
 /// Commands to the broker that may be queued beyond the core's publish window: those by which one
@@ -76,7 +75,8 @@ pub enum LinkSource {
     /// Sockets. The listener is bound already. Certificates are read from files, which are watched.
     Sockets(TcpListener),
     /// A simulated network inside this process.
-    Memory(MemoryTransport),
+    #[cfg(feature = "in-memory")]
+    Memory(crate::link::memory::MemoryTransport),
 }
 
 /// The reason why the environment could not be created.

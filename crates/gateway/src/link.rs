@@ -13,8 +13,8 @@
 //!     │  the link is up                       │
 //! ```
 //!
-//! The same code runs over sockets and over [`memory`], a simulated network in which the test sets
-//! certificates, delays and outages.
+//! The same code runs over sockets and, with the feature `in-memory`, over a simulated network in
+//! which a test sets certificates, delays and outages.
 
 mod acceptor;
 mod chains;
@@ -31,6 +31,7 @@ mod handle;
 mod handshake_limit;
 mod hello_check;
 mod http2;
+#[cfg(feature = "in-memory")]
 pub mod memory;
 mod outbox;
 mod packet_sizes;

@@ -264,6 +264,7 @@ impl Builder {
     /// Creates the transport for links, and for sockets the handle that replaces its TLS settings.
     fn transport(&self, links: LinkSource) -> (Transport, Option<watch::Sender<LinkTls>>) {
         match links {
+            #[cfg(feature = "in-memory")]
             LinkSource::Memory(memory) => (Transport::Memory(memory), None),
             LinkSource::Sockets(listener) => {
                 let tls = LinkTls::new(&self.notary.credentials(), &self.notary.names());

@@ -5,10 +5,11 @@ use std::{io, sync::Arc};
 use antiphon_core::Endpoint;
 use antiphon_identity::PeerIdentity;
 
+#[cfg(feature = "in-memory")]
+use super::memory::{self, MemoryTransport};
 use super::{
     config::LinkConfig,
     dial_limit::DialLimit,
-    memory::{self, MemoryTransport},
     peer_certificates::PeerCertificates,
     port::Via,
     setup_error::SetupError,
@@ -22,6 +23,7 @@ pub enum Transport {
     /// Sockets and certificates.
     Tls(TlsTransport),
     /// A simulated network inside this process.
+    #[cfg(feature = "in-memory")]
     Memory(MemoryTransport),
 }
 
@@ -51,6 +53,7 @@ pub(crate) struct Destination<'a> {
 /// The accepting half.
 pub(crate) enum Listener {
     Tls(TlsTransport),
+    #[cfg(feature = "in-memory")]
     Memory(memory::Listener),
 }
 
@@ -58,12 +61,14 @@ pub(crate) enum Listener {
 #[derive(Clone)]
 pub(crate) enum Dialer {
     Tls(tls::Dialer),
+    #[cfg(feature = "in-memory")]
     Memory(memory::Dialer),
 }
 
 /// An incoming connection whose peer is not authenticated yet.
 pub(crate) enum Incoming {
     Tls(tls::Incoming),
+    #[cfg(feature = "in-memory")]
     Memory(memory::Incoming),
 }
 
@@ -74,6 +79,7 @@ impl Transport {
                 let (listener, dialer) = tls.split(config);
                 (Listener::Tls(listener), Dialer::Tls(dialer))
             }
+            #[cfg(feature = "in-memory")]
             Self::Memory(memory) => {
                 let (listener, dialer) = memory.split();
                 (Listener::Memory(listener), Dialer::Memory(dialer))
@@ -87,6 +93,7 @@ impl Listener {
     pub(crate) async fn accept(&mut self) -> io::Result<Incoming> {
         match self {
             Self::Tls(listener) => listener.accept().await.map(Incoming::Tls),
+            #[cfg(feature = "in-memory")]
             Self::Memory(listener) => listener.accept().await.map(Incoming::Memory),
         }
     }
@@ -97,6 +104,7 @@ impl Incoming {
     pub(crate) fn rejected(&self) -> antiphon_identity::tls::RejectedPeer {
         match self {
             Self::Tls(incoming) => incoming.rejected(),
+            #[cfg(feature = "in-memory")]
             Self::Memory(_) => antiphon_identity::tls::RejectedPeer::default(),
         }
     }
@@ -105,6 +113,7 @@ impl Incoming {
     pub(crate) fn address(&self) -> String {
         match self {
             Self::Tls(incoming) => incoming.address(),
+            #[cfg(feature = "in-memory")]
             Self::Memory(incoming) => incoming.address(),
         }
     }
@@ -113,6 +122,7 @@ impl Incoming {
     pub(crate) async fn authenticate(self) -> Result<Authenticated, SetupError> {
         match self {
             Self::Tls(incoming) => incoming.authenticate().await,
+            #[cfg(feature = "in-memory")]
             Self::Memory(incoming) => Ok(incoming.authenticate()),
         }
     }
@@ -123,6 +133,7 @@ impl Dialer {
     pub(crate) fn explain(&self, error: SetupError) -> SetupError {
         match self {
             Self::Tls(dialer) => dialer.explain(error),
+            #[cfg(feature = "in-memory")]
             Self::Memory(_) => error,
         }
     }
@@ -134,6 +145,7 @@ impl Dialer {
     ) -> Result<Authenticated, SetupError> {
         match self {
             Self::Tls(dialer) => dialer.dial(destination).await,
+            #[cfg(feature = "in-memory")]
             Self::Memory(dialer) => dialer.dial(destination.endpoint).await,
         }
     }
