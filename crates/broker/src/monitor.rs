@@ -41,6 +41,7 @@ use std::{
 
 use antiphon_https::Uri;
 use futures_util::future::join_all;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::{
     sync::Semaphore,
     time::{Instant, timeout},
@@ -461,9 +462,9 @@ impl Cluster {
 
 /// Escapes a subject for use in a query.
 fn escaped(subject: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    let escape = |byte| if plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") };
-    subject.bytes().map(escape).collect()
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(subject, RESERVED).to_string()
 }
 
 #[cfg(test)]

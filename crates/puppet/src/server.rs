@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 use antiphon_https::{Body, Bytes, Client, Error, Request, Response, StatusCode, TimeLimit, Uri};
 use antiphon_identity::tls::broker_client_config;
 use antiphon_identity::{Credentials, CredentialsError, TrustBundle};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::Value;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::time::{Instant, sleep, timeout};
@@ -321,13 +322,23 @@ fn encoded(text: &str) -> String {
 
 /// Percent-encodes the path of a file. A Puppet Server lists it with the plain name of the file.
 fn encoded_path(path: &str) -> String {
-    let encode = |byte: u8| {
-        // RFC 3986 also allows `;`, but servers take it for the start of a parameter.
-        if byte.is_ascii_alphanumeric() || b"/-._~!$&'()*+,=:@".contains(&byte) {
-            char::from(byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    };
-    path.bytes().map(encode).collect()
+    // RFC 3986 allows `;` in a path, but servers take it for the start of a parameter.
+    const ESCAPED: &AsciiSet = &CONTROLS
+        .add(b' ')
+        .add(b'"')
+        .add(b'#')
+        .add(b'%')
+        .add(b';')
+        .add(b'<')
+        .add(b'>')
+        .add(b'?')
+        .add(b'[')
+        .add(b'\\')
+        .add(b']')
+        .add(b'^')
+        .add(b'`')
+        .add(b'{')
+        .add(b'|')
+        .add(b'}');
+    utf8_percent_encode(path, ESCAPED).to_string()
 }

@@ -124,11 +124,5 @@ fn found(folder: &Path, path: &str, query: &str) -> Result<Vec<u8>, (u16, String
 
 /// Decodes the percent-encoding of a path.
 fn decoded(path: &str) -> String {
-    let mut parts = path.split('%');
-    let mut bytes = Vec::from(parts.next().unwrap_or_default());
-    for (digits, rest) in parts.map(|part| part.split_at(2)) {
-        bytes.push(u8::from_str_radix(digits, 16).unwrap());
-        bytes.extend(rest.bytes());
-    }
-    String::from_utf8(bytes).unwrap()
+    percent_encoding::percent_decode_str(path).decode_utf8().unwrap().into_owned()
 }

@@ -44,7 +44,7 @@ impl Prometheus {
 
     /// Returns the values of a label in the series of a query.
     async fn values(&self, query: &str, label: &str) -> Option<BTreeSet<String>> {
-        let query: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
+        let query: String = form_urlencoded::byte_serialize(query.as_bytes()).collect();
         let page = http::get(self.address, &format!("/api/v1/query?query={query}")).await?;
         let answer: Value = serde_json::from_str(&page.body).ok()?;
         let series = answer["data"]["result"].as_array()?.iter();
