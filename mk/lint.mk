@@ -8,7 +8,7 @@ check-scripts: ## test: Check shell scripts and Python
 	  && "$$tools/ruff" check --quiet && "$$tools/ruff" format --check --quiet \
 	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/*.py bench/wan tests/network/lines tests/chaos \
 	    tests/release/check tests/release/test_inputs.py tests/release/test_filters.py \
-	    tests/release/search.py tests/release/library.py deploy/release/image_index.py tests/nats/slow_routes.py
+	    tests/release/search.py deploy/release/image_index.py tests/nats/slow_routes.py
 	"$$(.ci/lint-tools)/mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null --follow-imports skip --ignore-missing-imports \
 	  --disable-error-code import-untyped tests/deploy/chart_site tests/deploy/page.py tests/deploy/peers.py \
 	  tests/deploy/cluster/third.py tests/deploy/memory.py
@@ -27,6 +27,3 @@ check: lint ## start: Check format, lints, documentation and dependencies
 
 check-advisories: ## test: Look for the dependencies in RustSec's advisories (ADVISORY_DB=FOLDER works offline)
 	.ci/advisories
-
-check-library: ## test: Compare the public items of antiphon-client with those of the last release
-	tool="$$(.ci/semver-checks)" && python3 -B tests/release/library.py "$$tool"

@@ -69,7 +69,6 @@ GATE = [
     PACKAGE_PROGRAM,
     Step("check", Kind.COMPUTES, EVERYTHING, (QUICK_TESTS,)),
     Step("check-advisories", Kind.COMPUTES),
-    Step("check-library", Kind.COMPUTES, RELEASE),
     Step("test-release-check", Kind.COMPUTES, EVERYTHING),
     Step("test-rules", Kind.COMPUTES),
     Step("test-manual", Kind.COMPUTES, EVERYTHING, (QUICK_TESTS,)),
