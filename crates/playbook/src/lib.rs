@@ -6,7 +6,9 @@
 //! - [`Run`]: the state machine, `handle(event, now) -> actions`. It has no clock, no sockets and no
 //!   randomness, so the events of a [`journal`] lead to the same state again.
 //! - [`Trial`]: the same state machine with simulated nodes and their faults, [`Trouble`].
+//! - [`ActionRules`]: the table that decides when a node has succeeded. The client reads it too.
 
+mod action_rules;
 mod condition;
 mod count;
 mod fleet;
@@ -24,6 +26,7 @@ mod template;
 mod waves;
 mod yaml;
 
+pub use action_rules::{ActionRules, FollowedKind, timeout_input};
 pub use condition::{Condition, Operator};
 pub use count::Count;
 pub use fleet::{Fleet, Name};
