@@ -4,7 +4,7 @@ use antiphon_errors::with_sources;
 use serde_json::{Value, json};
 
 use super::{Failure, outcome};
-use crate::backend::services::{Services, Verb};
+use crate::backend::services::{ServiceState, Services, Verb};
 use crate::rpc::{Answer, Call};
 
 /// Runs an action.
@@ -21,16 +21,21 @@ pub(super) async fn run(call: &Call, services: &Services) -> Answer {
 }
 
 async fn status(services: &Services, name: &str) -> Result<Value, Failure> {
-    Ok(json!({ "status": services.status(name).await? }))
+    Ok(json!({ "status": services.state(name).await?.word() }))
 }
 
 /// Changes a service, and returns its new state. It is an error if the service already has that
 /// state, as for Choria's agent.
 async fn change(services: &Services, name: &str, verb: Verb) -> Result<Value, Failure> {
-    let before = services.status(name).await?;
-    let needless = matches!((verb, before), (Verb::Start, "running") | (Verb::Stop, "stopped"));
+    let before = services.state(name).await?;
+    // A service that awaits its restart is reported as stopped, but only `stop` keeps it that way.
+    let needless = matches!(
+        (verb, before),
+        (Verb::Start, ServiceState::Running) | (Verb::Stop, ServiceState::Stopped)
+    );
     if needless {
         let verb = verb.name();
+        let before = before.word();
         let reason = format!("Could not {verb} '{name}': Service is already {before}");
         return Err(Failure::new(reason, json!({ "status": before })));
     }

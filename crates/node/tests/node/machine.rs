@@ -67,6 +67,23 @@ async fn services_are_managed_with_systemctl() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn crashing_service_is_reported_as_stopped_and_can_be_stopped() {
+    let systemctl = r#"
+case "$1" in
+  show) if [ -e "${0%/*}/down" ]; then echo ActiveState=inactive
+    else printf 'ActiveState=activating\nSubState=auto-restart\n'; fi ;;
+  stop) : > "${0%/*}/down" ;;
+esac"#;
+    let mut machine = Machine::start(REAL, &[("systemctl", systemctl)]).await;
+    for (action, code) in [("restart", 0), ("start", 0), ("stop", 0), ("stop", 1)] {
+        let answer = machine.call("service", action, json!({"service": "shop"})).await;
+        assert_eq!(answer["data"]["status"], "stopped", "{action}: {answer}");
+        assert_eq!(answer["statuscode"], code, "{action}: {answer}");
+    }
+    machine.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn puppet_is_disabled_enabled_and_run() {
     let puppet = "printf '%s\\n' \"$@\" > \"${0%/*}/arguments.new\"\n/bin/mv \"${0%/*}/arguments.new\" \"${0%/*}/arguments\"";
     let mut machine = Machine::start(REAL, &[("puppet", puppet)]).await;
