@@ -177,9 +177,6 @@ impl Config {
 
     /// Returns the collective to use: `wanted`, which must be one of the client's collectives, or
     /// the default one.
-    ///
-    /// # Errors
-    /// Returns [`ConfigError::UnknownCollective`] if the client is not a member of `wanted`.
     pub fn collective(&self, wanted: Option<&str>) -> Result<Collective, ConfigError> {
         let Some(wanted) = wanted else { return Ok(self.main_collective.clone()) };
         self.collectives.iter().find(|ours| ours.as_str() == wanted).cloned().ok_or_else(|| {

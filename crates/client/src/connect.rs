@@ -24,7 +24,6 @@ const UNREAD_BYTES_MAX: usize = 256 << 20;
 
 /// The reason why a client could not connect.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ConnectError {
     /// The caller's keys cannot be used.
     #[error(transparent)]
@@ -85,9 +84,6 @@ pub enum ConnectError {
 
 /// Reads the caller's keys and connects to a broker. Also accepts a
 /// [`Config`](crate::config::Config).
-///
-/// # Errors
-/// Returns [`ConnectError`] if the keys cannot be used, or if no broker can be reached.
 pub async fn connect(
     profile: impl Into<Profile>,
     stop: CancellationToken,
@@ -195,9 +191,6 @@ fn auth(profile: &Profile) -> Auth {
 
 /// Returns the TLS options for these files, for a connection to the broker or to its monitoring
 /// port.
-///
-/// # Errors
-/// Returns an error if a file cannot be read or is invalid.
 pub fn tls_options(files: &TlsFiles) -> Result<TlsOptions, CredentialsError> {
     Ok(TlsOptions::fixed(Arc::new(client_tls(files)?)))
 }
@@ -205,9 +198,6 @@ pub fn tls_options(files: &TlsFiles) -> Result<TlsOptions, CredentialsError> {
 impl Profile {
     /// Returns the TLS options with which this profile accepts its broker, for the broker's
     /// monitoring port. Returns `None` if it names no CA.
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be read or is invalid.
     pub fn monitor_tls(&self) -> Result<Option<TlsOptions>, ConnectError> {
         let config = self.config.tls.as_ref().map(|files| tls_config(files, self)).transpose()?;
         Ok(config.map(|config| TlsOptions::fixed(Arc::new(config))))
@@ -215,9 +205,6 @@ impl Profile {
 }
 
 /// Returns the TLS settings for a server whose certificate the CA of these files has issued.
-///
-/// # Errors
-/// Returns an error if a file cannot be read or is invalid.
 pub(crate) fn client_tls(files: &TlsFiles) -> Result<ClientConfig, CredentialsError> {
     let (trust, own) = read_tls(files)?;
     Ok(broker_client_config(&trust, own.as_ref()))

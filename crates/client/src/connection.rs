@@ -66,7 +66,6 @@ pub enum ConnectionEvent {
 
 /// The reason why a broker connection cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ConnectionError {
     /// No server accepted the connection in time.
     #[error("cannot connect to {servers} within {timeout:?}{reason}")]
@@ -167,10 +166,6 @@ impl Connection {
     }
 
     /// Subscribes to a subject. Returns after the server has processed the subscription.
-    ///
-    /// # Errors
-    /// Returns an error if the client may not subscribe to the subject, or if the connection has
-    /// closed.
     pub async fn subscribe(&mut self, subject: String) -> Result<SubscriptionId, ConnectionError> {
         let id = self.begin_subscription(subject).await?;
         self.flush().await?;
@@ -198,9 +193,6 @@ impl Connection {
     }
 
     /// Ends a subscription. Messages that still arrive on it are ignored.
-    ///
-    /// # Errors
-    /// Returns an error if the connection has closed.
     pub async fn unsubscribe(&mut self, id: SubscriptionId) -> Result<(), ConnectionError> {
         let id = self.end_sharing(id);
         match self.readers.unsubscribe(id) {
@@ -225,10 +217,6 @@ impl Connection {
 
     /// Waits until the server has processed everything that was sent. Waits ten seconds for a lost
     /// server.
-    ///
-    /// # Errors
-    /// Returns an error if the server rejected an operation or did not come back, or if the
-    /// connection has closed.
     pub async fn flush(&mut self) -> Result<(), ConnectionError> {
         let servers = self.broker.clone();
         let flushed = timeout(AWAY_MAX, self.processed()).await;
@@ -285,10 +273,6 @@ impl Connection {
     }
 
     /// Waits for the next message or problem.
-    ///
-    /// # Errors
-    /// Returns an error if the server rejected a publication or subscription, or if the connection
-    /// has closed.
     pub async fn next(&mut self) -> Result<ConnectionEvent, ConnectionError> {
         loop {
             let (at, event) = match self.backlog.pop_front() {

@@ -51,9 +51,6 @@ impl Console {
     }
 
     /// Writes results and flushes the stream.
-    ///
-    /// # Errors
-    /// Returns an error if the stream cannot be written.
     pub fn print(&mut self, text: &str) -> io::Result<()> {
         self.out.write_all(text.as_bytes())?;
         self.out.flush()
@@ -71,9 +68,6 @@ impl Console {
     }
 
     /// Reads the whole input, in any supported encoding.
-    ///
-    /// # Errors
-    /// Returns an error if the stream cannot be read, or is too long.
     pub fn read_input(&mut self) -> io::Result<String> {
         let mut bytes = Vec::new();
         (&mut self.input).take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes)?;

@@ -104,9 +104,6 @@ pub fn builtin_agents() -> impl Iterator<Item = &'static str> {
 ///
 /// If there are both, the file adds its further actions, inputs and outputs to the built-in DDL, and
 /// may raise its timeout. A damaged file is then ignored.
-///
-/// # Errors
-/// Returns [`DdlError::UnknownAgent`], or an error if the agent's only DDL cannot be used.
 pub fn find(agent: &str, folders: &[PathBuf]) -> Result<AgentDdl, DdlError> {
     load(agent, folders).map(|loaded| loaded.ddl)
 }

@@ -76,7 +76,6 @@ pub struct Discovered {
 
 /// The reason why discovery failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum DiscoveryError {
     /// The ping could not be sent, or answers could not be received.
     #[error(transparent)]
@@ -106,9 +105,6 @@ impl From<ConnectionError> for DiscoveryError {
 
 /// Finds the nodes of `collective` that match `filter`. If the filter consists only of literal
 /// identities, returns these without asking the nodes.
-///
-/// # Errors
-/// Returns [`DiscoveryError`] if the nodes cannot be asked, or if the list is invalid.
 pub async fn discover(
     client: &mut Client,
     method: &Method,

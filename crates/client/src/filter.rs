@@ -43,7 +43,6 @@ pub struct FactFilterError {
 
 /// An invalid filter, which nodes would ignore or misinterpret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum FilterError {
     /// A fact filter (`-F`) cannot be parsed.
     #[error(transparent)]
@@ -81,9 +80,6 @@ impl FilterWords {
     /// Returns the filter for these options. If `agent` is given, nodes must also have this agent.
     ///
     /// Fact conditions that the wire format cannot express become part of the compound expression.
-    ///
-    /// # Errors
-    /// Returns [`FilterError`] if an option is invalid.
     pub fn filter(&self, agent: Option<&str>) -> Result<Filter, FilterError> {
         let mut filter = self.written(agent)?;
         let mut expressions = Vec::new();
@@ -101,9 +97,6 @@ impl FilterWords {
     }
 
     /// Returns the same conditions as the user wrote them, for sources that are not nodes.
-    ///
-    /// # Errors
-    /// Returns [`FilterError`] if an option is invalid.
     pub(crate) fn written(&self, agent: Option<&str>) -> Result<Filter, FilterError> {
         let facts = given(&self.facts).map(parse_fact).collect::<Result<_, _>>()?;
         let mut filter = Filter { fact: facts, ..Filter::default() };
@@ -125,9 +118,6 @@ impl FilterWords {
 
     /// Returns the same as [`filter`](Self::filter), but reports every mistake as an invalid fact
     /// filter.
-    ///
-    /// # Errors
-    /// Returns [`FactFilterError`] if an option is invalid.
     #[doc(hidden)]
     pub fn parse(&self, agent: Option<&str>) -> Result<Filter, FactFilterError> {
         self.filter(agent).map_err(|error| {

@@ -3,8 +3,6 @@
 //! The client sends requests to one broker, and accepts replies from any node. It needs no gateway.
 //! If gateways run on that broker, its commands ask them which regions got each request.
 
-#![warn(clippy::missing_errors_doc)]
-
 mod aggregate;
 pub mod cli;
 mod client;

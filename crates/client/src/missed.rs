@@ -19,7 +19,6 @@ pub(crate) const UNKNOWN_REGION: &str = "*";
 
 /// The comparison of a discovery with the regions' lists of nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Missed {
     /// The known nodes that may match and have not answered the discovery, by region. The key `*` has
     /// listed nodes that answer no ping, and whose region is unknown. Left out if there are none.
@@ -39,7 +38,6 @@ pub struct Missed {
 
 /// The missed nodes of one region. Nodes choose their own names, so these are untrusted text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct MissedInRegion {
     /// Nodes that are not connected, and have announced no stop.
     pub disconnected: BTreeSet<String>,

@@ -65,9 +65,6 @@ impl Program<'_> {
 
     /// Runs the program to its end, whether it succeeds or not. After `timeout`, or if the future is
     /// dropped, the program and those that it started are killed.
-    ///
-    /// # Errors
-    /// Returns a message that names the program if it cannot be started or does not end in time.
     pub(crate) async fn run(&self, timeout: Duration) -> Result<Output, String> {
         let (first, arguments) = self.words.split_first().ok_or("no program is specified")?;
         let mut command = Command::new(first);

@@ -29,7 +29,6 @@ pub struct Ask<'a> {
 
 /// The reason why a request could not be created.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RequestError {
     /// The request could not be signed.
     #[error(transparent)]
@@ -78,9 +77,6 @@ pub(crate) struct Route<'a> {
 impl SignedRequest {
     /// Creates and signs a request with the current time. Batches of one run share `id`, but each
     /// is signed separately.
-    ///
-    /// # Errors
-    /// Returns [`RequestError`] if the request cannot be signed or encoded.
     pub(crate) async fn new(
         ask: &Ask<'_>,
         id: &RequestId,
@@ -120,9 +116,6 @@ impl SignedRequest {
 }
 
 /// Creates a request id: a random UUID without dashes (v1), or a KSUID (v2).
-///
-/// # Errors
-/// Returns [`RequestError::NoRandomness`] if the system returns no random bytes.
 pub fn new_request_id(version: Version) -> Result<RequestId, RequestError> {
     let mut random = [0; 16];
     SystemRandom::new().fill(&mut random).map_err(|_| RequestError::NoRandomness)?;
@@ -134,9 +127,6 @@ pub fn new_request_id(version: Version) -> Result<RequestId, RequestError> {
 }
 
 /// Returns the subject for replies to the request `id`.
-///
-/// # Errors
-/// Returns an error if the id has neither the v1 nor the v2 format.
 pub(crate) fn reply_subject(
     collective: &Collective,
     signer: &Signer,

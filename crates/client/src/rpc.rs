@@ -76,7 +76,6 @@ pub enum Progress<'a> {
 
 /// The reason why an action could not be run.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CallError {
     /// The request could not be sent, or replies could not be received.
     #[error(transparent)]
@@ -111,9 +110,6 @@ pub async fn call(
 }
 
 /// Runs an action like [`call`], with a request id that the caller chose.
-///
-/// # Errors
-/// Returns the same errors as [`call`].
 pub async fn call_as(
     client: &mut Client,
     id: RequestId,
@@ -160,9 +156,6 @@ async fn run(
 
 /// Publishes a request whose replies go to `reply_to`. Waits for the broker, but not for replies.
 /// Returns the request id.
-///
-/// # Errors
-/// Returns [`CallError`] if the request cannot be sent.
 pub async fn send_only(
     client: &mut Client,
     call: &Call<'_>,

@@ -43,9 +43,6 @@ impl Signer {
     }
 
     /// Reads the caller's keys. The AAA service is verified only if the broker is verified too.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`Signer::new`].
     pub(crate) fn of_profile(profile: &Profile) -> Result<Self, SignerError> {
         Self::read(&profile.config, profile.anonymous_tls)
     }
@@ -79,9 +76,6 @@ impl Signer {
     }
 
     /// Signs a request in JSON. Returns the secure request in JSON.
-    ///
-    /// # Errors
-    /// Returns an error if the key cannot sign, or if the AAA service refuses or cannot be reached.
     pub async fn secure(&self, request: &[u8]) -> Result<Bytes, SignError> {
         if let Some(remote) = &self.remote {
             let own_token = match &self.key {

@@ -41,7 +41,6 @@ pub enum Record {
 
 /// The reason why a journal cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum JournalError {
     /// A line is not a valid record.
     #[error("line {line} of the journal is invalid: {detail}")]

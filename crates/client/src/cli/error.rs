@@ -18,7 +18,6 @@ use crate::tasks::{ServerError, SourceError, TaskError, TaskId};
 
 /// The reason why a command failed. The message fits on one line and names the file, key or option.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CommandError {
     /// The configuration is missing or invalid.
     #[error(transparent)]

@@ -67,10 +67,6 @@ impl FactsArgs {
     }
 
     /// Runs the command with an existing client.
-    ///
-    /// # Errors
-    /// Returns [`CommandError::NoNodes`] or [`CommandError::NoResponses`], or the error that
-    /// prevented the request.
     pub async fn facts(
         &self,
         client: &mut Client,

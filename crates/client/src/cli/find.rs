@@ -124,9 +124,6 @@ impl FindArgs {
 
     /// Prints an inventory for OpenBolt with an existing client. The regions of the nodes are known
     /// from their answers, so nodes of a list that do not answer are left out.
-    ///
-    /// # Errors
-    /// Returns [`CommandError::NoNodes`], or the error that prevented discovery.
     pub async fn inventory(
         &self,
         client: &mut Client,
@@ -174,9 +171,6 @@ impl FindArgs {
     }
 
     /// Runs the command with an existing client.
-    ///
-    /// # Errors
-    /// Returns [`CommandError::NoNodes`], or the error that prevented discovery.
     pub async fn find(
         &self,
         client: &mut Client,

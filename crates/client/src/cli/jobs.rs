@@ -45,7 +45,6 @@ pub struct JobsArgs {
 
 /// The commands for one job.
 #[derive(Clone, Debug, Subcommand)]
-#[non_exhaustive]
 pub enum JobsCommand {
     /// Show a job's nodes, grouped by state
     Show(JobArgs),
@@ -79,9 +78,6 @@ impl JobsArgs {
     }
 
     /// Runs the command, and returns its result.
-    ///
-    /// # Errors
-    /// Returns an error if the job does not exist, is in use, or cannot be changed in this way.
     pub fn jobs(
         &self,
         console: &mut Console,

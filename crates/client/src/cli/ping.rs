@@ -127,9 +127,6 @@ impl PingArgs {
     }
 
     /// Runs the command with an existing client. `start` is the time at which the command began.
-    ///
-    /// # Errors
-    /// Returns [`CommandError::NoResponses`], or the error that prevented the ping.
     pub async fn ping(
         &self,
         client: &mut Client,

@@ -42,9 +42,6 @@ pub(super) async fn of_gateways(client: &mut Client) -> Option<String> {
 impl ConnectArgs {
     /// Returns the client's own region: the option `--region` for a lab, otherwise the configured
     /// region, otherwise `local`.
-    ///
-    /// # Errors
-    /// Returns an error if the configuration cannot be read again.
     pub fn own_region(
         &self,
         config: &Config,

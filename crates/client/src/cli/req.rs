@@ -134,10 +134,6 @@ impl ReqArgs {
     }
 
     /// Runs the command with an existing client.
-    ///
-    /// # Errors
-    /// Returns an error if the request is invalid, [`CommandError::NoNodes`], or the error that
-    /// prevented the request.
     pub async fn req(
         &self,
         client: &mut Client,

@@ -88,7 +88,6 @@ pub(crate) struct Sent {
 
 /// The reason why an exchange failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ExchangeError {
     /// The request could not be created.
     #[error(transparent)]
@@ -117,9 +116,6 @@ impl Client {
     /// Opens an exchange: creates a request id and subscribes to the replies. Returns after the
     /// broker has processed the subscription. With `reply_to`, replies go to that subject and the
     /// client does not subscribe.
-    ///
-    /// # Errors
-    /// Returns [`ExchangeError`] if the exchange cannot be opened.
     pub async fn open(
         &mut self,
         collective: &Collective,
@@ -130,9 +126,6 @@ impl Client {
     }
 
     /// Opens an exchange with a request id that the caller chose.
-    ///
-    /// # Errors
-    /// Returns [`ExchangeError`] if the exchange cannot be opened.
     pub async fn open_as(
         &mut self,
         id: RequestId,
@@ -186,9 +179,6 @@ impl Exchange<'_> {
 
     /// Signs the request with the current time and publishes it to its targets. Returns the time at
     /// which publishing began. Publishes nothing if the user interrupts the signing.
-    ///
-    /// # Errors
-    /// Returns [`ExchangeError`] if the request cannot be signed or sent.
     pub async fn send(
         &mut self,
         ask: &Ask<'_>,
@@ -300,9 +290,6 @@ impl Exchange<'_> {
     }
 
     /// Waits for the next reply, until `deadline`.
-    ///
-    /// # Errors
-    /// Returns an error if the broker rejected an operation, or if the connection has closed.
     pub async fn next(&mut self, deadline: Instant) -> Result<Next, ConnectionError> {
         loop {
             if let Heard::Own(next) = self.next_or(None, deadline).await? {
@@ -391,17 +378,11 @@ impl Exchange<'_> {
     }
 
     /// Waits until the broker has processed everything that was sent.
-    ///
-    /// # Errors
-    /// Returns an error if the broker rejected an operation, or if the connection has closed.
     pub async fn flush(&mut self) -> Result<(), ConnectionError> {
         self.client.connection.flush().await
     }
 
     /// Ends the subscription.
-    ///
-    /// # Errors
-    /// Returns an error if the connection has closed.
     pub async fn close(self) -> Result<(), ConnectionError> {
         match self.subscription {
             Some(subscription) => self.client.connection.unsubscribe(subscription).await,

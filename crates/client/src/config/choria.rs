@@ -18,9 +18,6 @@ use super::{
 use crate::environment::Environment;
 
 /// Returns the first of Choria's usual files that exists.
-///
-/// # Errors
-/// Returns [`ConfigError::NotFound`] if none of them exists.
 pub(super) fn search(environment: &Environment) -> Result<PathBuf, ConfigError> {
     let places = [
         "~/.choriarc",

@@ -6,7 +6,6 @@ use antiphon_wire::IdError;
 
 /// The reason why there is no usable configuration.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ConfigError {
     /// No file was specified, and none exists in the usual places.
     #[error(

@@ -35,9 +35,6 @@ struct LabRegion {
 }
 
 /// Returns the configuration of the lab's client, for the brokers of one region.
-///
-/// # Errors
-/// Returns an error if the folder contains no lab, or if the lab has no such region.
 pub(super) fn load(
     folder: &Path,
     region: Option<&str>,

@@ -16,7 +16,6 @@ use crate::environment::Environment;
 ///
 /// Every `Config` can be converted into a profile without such settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Profile {
     /// The configuration.
     pub config: Config,
@@ -54,7 +53,6 @@ pub struct Profile {
 /// The setting for the question to the gateways on the client's broker: which regions got a request?
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum AskGateways {
     /// The client asks. Silence is a fault if a gateway has answered on this broker before.
     #[default]
@@ -88,10 +86,6 @@ impl From<Config> for Profile {
 
 impl Profile {
     /// Reads a configuration. `federations` contains the values of `--federations`.
-    ///
-    /// # Errors
-    /// Returns an error if a file is missing or unreadable, or if settings are invalid or not
-    /// supported.
     pub fn load(
         source: &Source,
         federations: &[String],

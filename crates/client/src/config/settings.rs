@@ -20,9 +20,6 @@ pub(super) struct Settings<'e> {
 
 /// Reads `main`, the `plugin.d` beside it, and the `choria.conf` of each project. Like Choria, ignores
 /// `plugin.d` if `main` is in the home folder or in a folder below it.
-///
-/// # Errors
-/// Returns an error if a file cannot be read.
 pub(crate) fn read_values(main: &Path, environment: &Environment) -> Result<Values, ReadError> {
     let mut values = Values::default();
     values.read(main, "")?;
@@ -38,9 +35,6 @@ pub(crate) fn read_values(main: &Path, environment: &Environment) -> Result<Valu
 
 impl<'e> Settings<'e> {
     /// Reads the settings of a client.
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be read.
     pub(super) fn read(main: &'e Path, environment: &'e Environment) -> Result<Self, ConfigError> {
         Ok(Self::new(read_values(main, environment)?, main, environment))
     }

@@ -24,7 +24,6 @@ const NAMED_KEY: &str = "plugin.antiphon.puppetdb.";
 
 /// The sources in which nodes can be found without asking them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SourceSettings {
     /// The PuppetDBs.
     pub databases: Vec<Database>,
@@ -198,9 +197,6 @@ fn with_own(
 
 /// Splits a command line into words, as a shell does. A relative path of the program starts at
 /// `folder`.
-///
-/// # Errors
-/// Returns a description of the mistake.
 pub(crate) fn command_line(text: &str, folder: &Path) -> Result<Vec<String>, String> {
     let mut words = shlex::split(text).ok_or_else(|| format!("{text:?} has an open quote"))?;
     if let Some(program) = words.first_mut() {

@@ -35,9 +35,6 @@ pub struct TaskSettings {
 
 impl TaskSettings {
     /// Reads the settings from the file of a configuration.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read.
     pub fn of(config: &Config, environment: &Environment) -> Result<Self, ConfigError> {
         let path = config.origin.as_path();
         match path.extension().and_then(|end| end.to_str()) {

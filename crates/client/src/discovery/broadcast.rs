@@ -65,9 +65,6 @@ struct Patience {
 /// last answer. The ping also stops when `heard` returns [`Continue::No`].
 ///
 /// Returns the time of the publication.
-///
-/// # Errors
-/// Returns [`ExchangeError`] if the ping cannot be sent, or if answers cannot be received.
 pub async fn ping(
     client: &mut Client,
     collective: &Collective,
@@ -83,9 +80,6 @@ pub async fn ping(
 
 /// Pings nodes of a collective, and waits as long as answers arrive: until there was none for
 /// `pause`, for at most `limit`. So busy nodes are heard too.
-///
-/// # Errors
-/// Returns [`ExchangeError`] if the ping cannot be sent, or if answers cannot be received.
 pub async fn ping_until_quiet(
     client: &mut Client,
     collective: &Collective,

@@ -54,10 +54,6 @@ struct Reply {
 
 impl Question<'_> {
     /// Runs the program and returns the nodes that it names.
-    ///
-    /// # Errors
-    /// Returns an error that names the program if it fails or does not end in time, or if its reply
-    /// is invalid.
     pub(crate) async fn ask(&self) -> Result<Discovered, ExternalError> {
         let name = self.command.first().map_or("", String::as_str);
         let reply = self.reply().await.map_err(ExternalError)?;

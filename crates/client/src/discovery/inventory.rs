@@ -20,7 +20,6 @@ pub(crate) const GROUP: &str = "group:";
 
 /// The reason why an inventory file cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum InventoryError {
     /// The file cannot be read.
     #[error("cannot read inventory {}", path.display())]
@@ -129,9 +128,6 @@ struct Node {
 
 /// Returns the nodes of a file that are in a collective and match a filter. The identities of the
 /// filter may be groups, as `group:NAME`.
-///
-/// # Errors
-/// Returns an error if the file is invalid or does not have the groups.
 pub(crate) fn find(
     path: &Path,
     validation: Validation,

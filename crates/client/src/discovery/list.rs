@@ -48,7 +48,6 @@ pub enum ListFormat {
 
 /// The reason why a list is invalid.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ListError {
     /// The text does not have the expected format, or contains something other than nodes.
     #[error("node list {}: {detail}", path.display())]
@@ -148,9 +147,6 @@ impl Syntax {
 }
 
 /// Parses a list. `origin` is only used in messages.
-///
-/// # Errors
-/// Returns [`ListError`] if the list is invalid.
 pub fn parse_list(text: &str, format: ListFormat, origin: &Path) -> Result<Discovered, ListError> {
     let names = Names::parse(text, format, Purpose::Ask, origin)?;
     let mut discovered =

@@ -51,7 +51,6 @@ pub struct FilterProblem {
 
 /// The reason why no PuppetDB could be asked, or why none answered.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PuppetDbError {
     /// The configuration names no PuppetDB.
     #[error("no PuppetDB is configured: add [puppetdb] with name = \"https://host:8081\"")]
@@ -102,9 +101,6 @@ struct Server {
 }
 
 /// Returns the nodes that match a filter.
-///
-/// # Errors
-/// Returns an error if the filter or the settings are invalid, or if no database answers.
 pub(crate) async fn matching(
     databases: &[Database],
     collective: &Collective,
@@ -121,9 +117,6 @@ pub(crate) async fn matching(
 
 /// Returns the nodes that a query finds. Each of its rows must contain `certname`. Databases that do
 /// not answer are listed in [`Discovered::missing`].
-///
-/// # Errors
-/// Returns an error if the settings are invalid, or if no database answers.
 pub(crate) async fn ask_all(
     databases: &[Database],
     query: &str,

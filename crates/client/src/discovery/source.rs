@@ -53,9 +53,6 @@ pub(crate) struct Wanted {
 impl Source {
     /// Returns the nodes that this source names. Lists and queries contain nodes whatever the
     /// filter is.
-    ///
-    /// # Errors
-    /// Returns an error if the source cannot be read or does not answer.
     pub(crate) async fn find(&self, wanted: &Wanted) -> Result<Discovered, DiscoveryError> {
         let Wanted { collective, agent, filter, written, .. } = wanted;
         match self {

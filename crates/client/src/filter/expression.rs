@@ -20,9 +20,6 @@ pub struct ExpressionError {
 /// Returns the expression to send to nodes. Nodes misinterpret some conditions in `with("…")`.
 /// These are replaced by longer expressions with the intended meaning. Everything else stays as
 /// written.
-///
-/// # Errors
-/// Returns [`ExpressionError`] if nodes could not parse the expression.
 pub(crate) fn for_nodes(text: &str) -> Result<String, ExpressionError> {
     let wrong = |(at, why): (usize, String)| {
         let character = text.get(..at).map_or(0, |before| before.chars().count()) + 1;

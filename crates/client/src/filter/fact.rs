@@ -19,9 +19,6 @@ const NUMBER: &str = "^[-+]?[0-9]+([.][0-9]+)?(e[-+]?[0-9]+)?$";
 ///
 /// `=` becomes `==`, `=<` becomes `<=`, `=>` becomes `>=`, and `=` before a regular expression
 /// becomes `=~`.
-///
-/// # Errors
-/// Returns an error if the text has no operator, or nothing on one side of it.
 pub fn parse_fact(text: &str) -> Result<FactFilter, FactFilterError> {
     let malformed = || FactFilterError { text: text.to_owned() };
     let (start, operator) =
@@ -69,9 +66,6 @@ pub struct RegexError {
 }
 
 /// Checks a text that nodes read as a regular expression, with or without slashes around it.
-///
-/// # Errors
-/// Returns [`RegexError`] if the text is not a regular expression.
 pub(crate) fn check_regex(text: &str) -> Result<(), RegexError> {
     compile(text).map(drop)
 }
@@ -111,9 +105,6 @@ pub(crate) fn build_regex(body: &str, case: Case) -> Result<regex::Regex, String
 /// - They compare strings alphabetically, although Facter writes most numbers as strings.
 /// - If a fact is `false`, every regular expression matches it, and both `==` and `!=` hold for
 ///   every value except `true`.
-///
-/// # Errors
-/// Returns an error if a value should be a regular expression but is invalid.
 pub(crate) fn exact(condition: &FactFilter) -> Result<Option<String>, RegexError> {
     let FactFilter { fact: name, operator, value } = condition;
     let fact = format!("fact({})", quote(name));

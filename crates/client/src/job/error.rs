@@ -7,7 +7,6 @@ use super::holder::Locks;
 
 /// The reason why a stored job cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum JobError {
     /// The system has refused an operation.
     #[error("cannot {operation} {}", path.display())]

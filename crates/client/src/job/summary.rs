@@ -19,7 +19,6 @@ const DONE_NAMED: usize = 10;
 
 /// The state of a stored job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[non_exhaustive]
 pub struct JobSummary {
     /// The name, for --job and antiphon jobs.
     pub name: String,
@@ -74,7 +73,6 @@ pub struct JobSummary {
 
 /// A region that is still to be searched.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[non_exhaustive]
 pub struct OpenRegion {
     /// The name.
     pub region: String,

@@ -60,9 +60,6 @@ pub struct Driver {
 impl Driver {
     /// Takes over a run: a new one, or one that was interrupted. `inputs` contains all inputs,
     /// including secret ones. Returns the driver, and the state of the run.
-    ///
-    /// # Errors
-    /// Returns an error if another process executes the run, or if its journal cannot be used.
     pub fn new(
         playbook: Playbook,
         folder: Folder,

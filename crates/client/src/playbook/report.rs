@@ -84,7 +84,6 @@ pub struct Report {
 /// The report of a run.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[schemars(rename = "antiphon.playbook.v1")]
-#[non_exhaustive]
 pub struct FullReport {
     /// The fields that are released as a type of their own, which cannot get new ones.
     #[serde(flatten)]
@@ -228,9 +227,6 @@ impl FullReport {
 
 impl Report {
     /// Creates the report of a run from its journal, which shows no skipped nodes or missing regions.
-    ///
-    /// # Errors
-    /// Returns [`JournalError`] if the journal does not match the playbook.
     pub fn new(
         playbook: Playbook,
         begun: &Begun,

@@ -144,7 +144,6 @@ pub struct Lock(#[expect(dead_code, reason = "the lock ends with the file")] Fil
 
 /// The reason why a run cannot be stored or found.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum StoreError {
     /// Neither `XDG_STATE_HOME` nor `HOME` is set.
     #[error("no folder for runs: set HOME or XDG_STATE_HOME")]
@@ -208,9 +207,6 @@ pub enum StoreError {
 
 impl Store {
     /// Returns the store of the user.
-    ///
-    /// # Errors
-    /// Returns [`StoreError::NoPlace`] if neither `XDG_STATE_HOME` nor `HOME` is set.
     pub fn of(environment: &Environment) -> Result<Self, StoreError> {
         environment.state_folder().map(Self).ok_or(StoreError::NoPlace)
     }
@@ -220,9 +216,6 @@ impl Store {
     }
 
     /// Stores a new run.
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be written.
     pub fn create(&self, begun: &Begun, text: &str) -> Result<Folder, StoreError> {
         self.create_with(begun, &Omitted::default(), text)
     }
@@ -274,10 +267,6 @@ impl Store {
 
     /// Returns the run with this name, or the only run whose name starts with it. Without a name,
     /// returns the latest run.
-    ///
-    /// # Errors
-    /// Returns [`StoreError::Unknown`], [`StoreError::Ambiguous`], or an error if a file cannot be
-    /// read.
     pub fn find(&self, name: Option<&str>) -> Result<(Folder, Begun), StoreError> {
         let mut runs = self.list()?;
         let Some(name) = name else { return runs.into_iter().next().ok_or(StoreError::None) };
@@ -301,9 +290,6 @@ impl Store {
     }
 
     /// Takes a lock. Other runs on this host cannot take the same lock at the same time.
-    ///
-    /// # Errors
-    /// Returns [`StoreError::Locked`], or an error if the lock file cannot be opened.
     pub fn lock(&self, name: &str) -> Result<Lock, StoreError> {
         let folder = self.0.join("locks");
         make_folder(&folder)?;
@@ -354,9 +340,6 @@ impl Folder {
     }
 
     /// Returns the data with which the run started.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read or is damaged.
     pub fn begun(&self) -> Result<Begun, StoreError> {
         self.read_start()
     }
@@ -372,17 +355,11 @@ impl Folder {
     }
 
     /// Returns the text of the playbook as it was when the run started.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read.
     pub fn playbook(&self) -> Result<String, StoreError> {
         read(&self.path.join("playbook.yaml"))
     }
 
     /// Returns all records in the journal.
-    ///
-    /// # Errors
-    /// Returns [`StoreError::Journal`], or an error if the file cannot be read.
     pub fn records(&self) -> Result<Vec<Record>, StoreError> {
         let path = self.path.join("journal.jsonl");
         let text = if path.exists() { read(&path)? } else { String::new() };
@@ -391,9 +368,6 @@ impl Folder {
     }
 
     /// Opens the journal for writing.
-    ///
-    /// # Errors
-    /// Returns [`StoreError::Running`], or an error if the file cannot be opened.
     pub fn open_journal(&self) -> Result<Journal, StoreError> {
         let path = self.path.join("journal.jsonl");
         let file = OpenOptions::new().create(true).read(true).append(true).mode(0o600).open(&path);
@@ -427,9 +401,6 @@ impl Folder {
     }
 
     /// Asks the process that executes the run to stop it.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be written.
     pub fn ask_to_stop(&self, reason: &str) -> Result<(), StoreError> {
         write(&self.path.join("stop"), reason.as_bytes())
     }
@@ -445,9 +416,6 @@ impl Folder {
     }
 
     /// Stores the report of the run.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be written.
     pub fn write_report(&self, json: &str) -> Result<(), StoreError> {
         write(&self.path.join("report.json"), json.as_bytes())
     }
@@ -455,9 +423,6 @@ impl Folder {
 
 impl Journal {
     /// Adds a record.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be written.
     pub fn write(&mut self, record: &Record) -> Result<(), StoreError> {
         let line = journal::line(record)
             .map_err(|source| StoreError::Damaged { path: self.path.clone(), source })?;
@@ -465,9 +430,6 @@ impl Journal {
     }
 
     /// Waits until all records are on the disk.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be written.
     pub fn sync(&mut self) -> Result<(), StoreError> {
         self.file.sync_data().map_err(failed("write", &self.path))
     }

@@ -8,7 +8,6 @@ use antiphon_wire::IdError;
 
 /// The reason why a caller's keys cannot be used. Every message names the file.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SignerError {
     /// The certificate, key or CA certificates cannot be used.
     #[error(transparent)]
@@ -85,7 +84,6 @@ pub enum SignerError {
 
 /// The reason why a request could not be signed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum SignError {
     /// The key cannot sign.
     #[error("cannot sign the request: {0}")]

@@ -18,9 +18,6 @@ use crate::rpcutil::Rpcutil;
 /// Follows a run that the same caller started. Returns when all nodes have finished, the timeout
 /// has passed, or the user interrupts the command. The result contains one outcome for each node.
 /// Tasks that continue are [`State::Running`].
-///
-/// # Errors
-/// Returns [`TaskError`] if the nodes could not be asked at all.
 pub async fn follow(
     client: &mut Client,
     id: &TaskId,
@@ -35,9 +32,6 @@ pub async fn follow(
 }
 
 /// Asks nodes once for the state of a run. A node that does not answer is [`State::Silent`].
-///
-/// # Errors
-/// Returns [`TaskError`] if the nodes could not be asked at all.
 pub async fn look(
     client: &mut Client,
     id: &TaskId,

@@ -24,9 +24,6 @@ pub struct TaskIdError {
 
 impl TaskId {
     /// Creates a random id.
-    ///
-    /// # Errors
-    /// Returns an error if the system returns no random bytes.
     pub fn random() -> Result<Self, RequestError> {
         new_request_id(Version::V1).map(Self)
     }

@@ -40,7 +40,6 @@ pub struct Run<'a> {
 
 /// The reason why no node would accept a run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum LimitError {
     /// The task has no program for an operating system.
     #[error(transparent)]
@@ -72,9 +71,6 @@ pub enum LimitError {
 
 impl Run<'_> {
     /// Checks whether nodes would accept the run, as far as this is known without asking them.
-    ///
-    /// # Errors
-    /// Returns [`LimitError`] if a value is too long, or if the task has no program.
     pub fn check(&self) -> Result<(), LimitError> {
         let fits = |what, text: &str, max| match text.chars().count() {
             length if length > max => Err(LimitError::TooLong { what, length, max }),

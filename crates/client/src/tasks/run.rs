@@ -50,7 +50,6 @@ pub enum Event<'a> {
 
 /// The reason why a task could not be run at all.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum TaskError {
     /// No node would accept the run.
     #[error(transparent)]
@@ -69,9 +68,6 @@ pub enum TaskError {
 /// Runs a task on nodes. Returns when all nodes have finished, the timeout of the run has passed,
 /// or the user interrupts the command. Tasks that are running then continue. The result contains
 /// one outcome for each node, in the order of `nodes`.
-///
-/// # Errors
-/// Returns [`TaskError`] if the nodes could not be asked at all.
 pub async fn run(
     client: &mut Client,
     run: &Run<'_>,
@@ -84,9 +80,6 @@ pub async fn run(
 /// Runs a task like [`run`], but in batches. Each batch runs to its end before the next one starts.
 /// All nodes download the files first, so that problems with the files are found before the task
 /// runs anywhere.
-///
-/// # Errors
-/// Returns the same errors as [`run`].
 pub async fn run_in_batches(
     client: &mut Client,
     run: &Run<'_>,
@@ -132,9 +125,6 @@ pub async fn run_in_batches(
 
 /// Starts a task on nodes, but does not follow it. Where it was started, the state is
 /// [`State::Running`].
-///
-/// # Errors
-/// Returns the same errors as [`run`].
 pub async fn start_all(
     client: &mut Client,
     run: &Run<'_>,
@@ -162,9 +152,6 @@ pub async fn start_all(
 /// Nodes do not verify the downloaded files, but they report how many were missing. So a node
 /// that had to download files is asked again. If files are missing again, its server has
 /// another version of the task.
-///
-/// # Errors
-/// Returns [`TaskError`] if the nodes could not be asked at all.
 pub async fn download(
     client: &mut Client,
     run: &Run<'_>,
@@ -180,9 +167,6 @@ pub async fn download(
 /// A node that does not answer may have started the task, and is asked once more. This is safe,
 /// because a node never runs an id twice. For the same reason, a refusal can mean that the task
 /// is already running. So the nodes that refuse are asked for the state of the task.
-///
-/// # Errors
-/// Returns [`TaskError`] if the nodes could not be asked at all.
 pub async fn start(
     client: &mut Client,
     run: &Run<'_>,

@@ -16,7 +16,6 @@ pub enum Source {
 
 /// The reason why a task is not available.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SourceError {
     /// The Puppet Server cannot be used, or does not have the task.
     #[error(transparent)]
@@ -37,9 +36,6 @@ impl Source {
     }
 
     /// Returns the names of all tasks that are not private, in order.
-    ///
-    /// # Errors
-    /// Returns [`SourceError`] if the source cannot be read.
     pub async fn tasks(&self, environment: &str) -> Result<Vec<TaskName>, SourceError> {
         match self {
             Self::Server(server) => Ok(server.tasks(environment).await?),
@@ -48,9 +44,6 @@ impl Source {
     }
 
     /// Returns a task with its files.
-    ///
-    /// # Errors
-    /// Returns [`SourceError`] if the source cannot be read or does not have the task.
     pub async fn task(&self, name: &TaskName, environment: &str) -> Result<Task, SourceError> {
         match self {
             Self::Server(server) => Ok(server.task(name, environment).await?),

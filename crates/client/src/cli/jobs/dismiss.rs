@@ -21,7 +21,6 @@ use crate::outcome::Leftovers;
 #[derive(Clone, Debug, Default, Args)]
 #[command(group = ArgGroup::new("what").required(true).multiple(true))]
 #[command(override_usage = "antiphon jobs dismiss [OPTIONS] <NAME> [NODE]...")]
-#[non_exhaustive]
 pub struct DismissArgs {
     /// The job, and the output options.
     #[command(flatten)]

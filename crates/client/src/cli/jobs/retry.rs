@@ -31,7 +31,6 @@ pub struct RetryArgs {
 
 /// Options of `antiphon jobs retry`.
 #[derive(Clone, Debug, Default, Args)]
-#[non_exhaustive]
 pub struct RetryNodesArgs {
     /// The job, and the states of its nodes.
     #[command(flatten)]

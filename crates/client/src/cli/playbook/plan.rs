@@ -223,9 +223,6 @@ impl PlanArgs {
 }
 
 /// Returns the plans of all steps, without the excluded nodes of the fleet.
-///
-/// # Errors
-/// Returns an error if the regions of a rollout do not match the nodes.
 pub(super) fn outline(
     playbook: &Playbook,
     setup: &Setup,

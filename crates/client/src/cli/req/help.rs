@@ -14,7 +14,6 @@ const SCREEN: Screen = Screen { width: Some(78), colour: false };
 
 /// The help on an agent, or on one of its actions.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct AgentHelp {
     /// The text, without a line feed at its end.
     pub text: String,
@@ -25,9 +24,6 @@ pub struct AgentHelp {
 impl AgentHelp {
     /// Describes the inputs and outputs of `action`. Lists the agent's actions instead if `action` is
     /// `None`, or is not one of them.
-    ///
-    /// # Errors
-    /// Returns an error if the agent has no usable DDL.
     pub fn new(
         agent: &str,
         action: Option<&str>,

@@ -160,10 +160,6 @@ impl RunArgs {
     }
 
     /// Runs the command with an existing client.
-    ///
-    /// # Errors
-    /// Returns an error if the task or its inputs are invalid, [`CommandError::NoNodes`], or the
-    /// error that prevented the run.
     pub async fn task(
         &self,
         client: &mut Client,

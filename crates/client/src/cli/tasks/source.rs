@@ -31,9 +31,6 @@ pub struct TaskSourceArgs {
 impl TaskSourceArgs {
     /// Returns the source of tasks. Options take precedence over the configuration. Does not query
     /// DNS, unlike [`look_up`](Self::look_up).
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be used.
     pub fn source(
         &self,
         config: &Config,
@@ -44,9 +41,6 @@ impl TaskSourceArgs {
 
     /// Returns the source of tasks. If neither an option nor the configuration names folders of
     /// modules, DNS may name the Puppet Server.
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be used.
     pub async fn look_up(
         &self,
         config: &Config,

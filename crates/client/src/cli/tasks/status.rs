@@ -56,10 +56,6 @@ impl StatusArgs {
 
     /// Runs the command with an existing client. Nodes that do not know the task are left out of
     /// the report.
-    ///
-    /// # Errors
-    /// Returns [`CommandError::NoNodes`] or [`CommandError::UnknownTask`], or the error that
-    /// prevented the request.
     pub async fn status(
         &self,
         client: &mut Client,

@@ -40,9 +40,6 @@ pub(super) enum Part {
 }
 
 /// Parses one or more JSON values, or YAML. A list in brackets can be either of them.
-///
-/// # Errors
-/// Returns a description of the mistake, on one line.
 pub(super) fn read(text: &str, add: Add<'_>) -> Result<(), String> {
     let Some(json_error) = json_error(text) else { return read_json(text, add) };
     for (index, document) in yaml_documents_within(text, YAML_LIMITS).enumerate() {

@@ -32,9 +32,6 @@ pub(super) const NOT_RUN: &str = "not run";
 const ERROR_CHARACTERS_MAX: usize = 300;
 
 /// Adds all names in the text.
-///
-/// # Errors
-/// Returns a description of the mistake, on one line.
 pub(super) fn read(text: &str, names: &mut Names) -> Result<(), String> {
     documents::read(text, &mut |part| match part {
         Part::Document(Value::Null) => Ok(()),

@@ -32,9 +32,6 @@ struct Table {
 }
 
 /// Adds all names in the text.
-///
-/// # Errors
-/// Returns a description of the mistake, on one line.
 pub(super) fn read(text: &str, format: ListFormat, names: &mut Names) -> Result<(), String> {
     let text = without_separator_line(text);
     let separator = likely_separator(text);

@@ -33,9 +33,6 @@ enum Turn {
 }
 
 /// Checks the tokens of an expression. `end` is the length of the text.
-///
-/// # Errors
-/// Returns the position and the cause of a syntax error.
 pub(super) fn check(lexemes: &[Lexeme<'_>], end: usize) -> Result<(), (usize, String)> {
     let is_simple = lexemes.iter().all(|lexeme| !matches!(lexeme.token, Token::Word("let" | "if")));
     let mut reader = Reader { open: vec![top()], turn: Turn::Operand, is_simple };

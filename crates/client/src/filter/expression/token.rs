@@ -28,9 +28,6 @@ const WORDS: [&str; 10] =
     ["not", "in", "or", "and", "matches", "contains", "startsWith", "endsWith", "let", "if"];
 
 /// Splits an expression into tokens. Removes white space and comments.
-///
-/// # Errors
-/// Returns the position and the cause of an error.
 pub(super) fn tokens(text: &str) -> Result<Vec<Lexeme<'_>>, (usize, String)> {
     let mut found = Vec::new();
     let mut start = 0;

@@ -9,7 +9,6 @@ use crate::tasks::TaskError;
 
 /// The reason why a run was interrupted. Its journal is still valid, so the run can be resumed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum DriveError {
     /// The journal cannot be read or written.
     #[error(transparent)]
