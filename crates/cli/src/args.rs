@@ -9,9 +9,8 @@ mod slips;
 
 use std::ffi::OsString;
 
-use antiphon_client::{
-    Options, add_options,
-    cli::{FactsArgs, FindArgs, JobsArgs, PingArgs, PlaybookCommand, ReqArgs, TasksCommand},
+use antiphon_client::cli::{
+    FactsArgs, FindArgs, JobsArgs, PingArgs, PlaybookCommand, ReqArgs, TasksCommand,
 };
 use antiphon_core::RegionId;
 use antiphon_errors::with_sources;
@@ -41,14 +40,10 @@ use crate::{
     The manual starts at docs/README.md, in /usr/share/doc/antiphon or a checkout."
 )]
 #[command(subcommand_required = true, arg_required_else_help = true)]
-#[command(mut_subcommands = add_options)]
 pub struct Cli {
     /// The command to run.
     #[command(subcommand)]
     pub command: Command,
-    /// The options of the client's commands that their arguments have no fields for.
-    #[arg(skip)]
-    pub options: Options,
 }
 
 impl Cli {
@@ -77,10 +72,7 @@ impl Cli {
             let text = with_sources(&error);
             return Err(clap::Error::raw(ErrorKind::InvalidValue, text + "\n"));
         }
-        let options = Options::read(&matches);
-        let cli =
-            Self::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))?;
-        Ok(Self { options, ..cli })
+        Self::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
     }
 }
 

@@ -24,7 +24,7 @@ use crate::{
 /// Runs a command and returns its exit code.
 pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
     let read = |resource, args| block_on(read::run(&resource, &args));
-    let ask = |ask| choria::run(ask, Environment::of_process().with_options(cli.options));
+    let ask = |ask| choria::run(ask, Environment::of_process());
     match cli.command {
         Command::Gateway(command) => gateway::run(command),
         Command::Config(command) => config::run(command).map(Into::into),

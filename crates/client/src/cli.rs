@@ -34,10 +34,7 @@ pub use discovery::DiscoveryArgs;
 pub use error::CommandError;
 pub use facts::FactsArgs;
 pub use find::FindArgs;
-pub use jobs::{
-    DismissArgs, JobArgs, JobDocument, JobsArgs, JobsCommand, JobsDocument, RetryArgs,
-    RetryNodesArgs,
-};
+pub use jobs::{DismissArgs, JobArgs, JobDocument, JobsArgs, JobsCommand, JobsDocument, RetryArgs};
 pub use link::{LINK_NAME, answer_choria, run_link};
 pub use missing::{ExpectedRegions, PingedNodes};
 pub use options::{ConnectArgs, FilterArgs, FormatArgs};
@@ -144,12 +141,8 @@ async fn connected(
     if options.lab.is_none() {
         client.memory = Memory::of(&client.config, environment);
     }
-    client.allow_missing_regions(&environment.allow_missing_regions);
     client.keep_jobs(environment);
     client.use_options(environment);
-    if environment.strict {
-        client.require_known_nodes();
-    }
     Ok(client)
 }
 

@@ -21,7 +21,6 @@ use crate::environment::{Environment, Terminal};
 use crate::fabric::Fabric;
 use crate::job::{Job, JobSettings};
 use crate::memory::Memory;
-use crate::options::Options;
 use crate::regions::Regions;
 use crate::signer::Signer;
 
@@ -56,8 +55,6 @@ pub struct Client {
     signer: Signer,
     pub(crate) connection: Connection,
     pub(crate) regions: Regions,
-    /// The options of the command line that decide how replies are shown.
-    pub(crate) options: Options,
     /// The terminal on standard output, if there is one.
     pub(crate) terminal: Option<Terminal>,
     /// Cancelled when the user interrupts the command.
@@ -103,7 +100,6 @@ impl Client {
             signer,
             connection,
             regions,
-            options: Options::default(),
             terminal: None,
             stop,
         }
@@ -135,18 +131,20 @@ impl Client {
 
     /// Returns the effort with which searches look for missed nodes.
     pub(crate) fn thoroughness(&self) -> Thoroughness {
-        let has_named_job = self.job_settings.as_ref().is_some_and(|job| job.name.is_some());
+        let has_named_job =
+            self.job_settings.as_ref().is_some_and(|job| job.options().job.is_some());
         if self.is_strict || has_named_job { Thoroughness::Strict } else { Thoroughness::Names }
     }
 
-    /// Lets commands leave out the nodes of [`Environment::except`], and store their jobs.
+    /// Lets commands leave out the nodes of `--except`, and store their jobs.
     pub fn keep_jobs(&mut self, environment: &Environment) {
         self.job_settings = Some(JobSettings::of(environment));
     }
 
-    /// Lets commands show replies as the options and the terminal of an environment require.
+    /// Applies `--allow-missing-regions`, `--strict` and the terminal of an environment.
     pub fn use_options(&mut self, environment: &Environment) {
-        self.options = environment.options.clone();
+        self.allow_missing_regions(&environment.options.allow_missing_regions);
+        self.is_strict |= environment.options.strict;
         self.terminal = environment.terminal;
     }
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::fabric::Fabric;
 use crate::options::Options;
@@ -41,22 +40,8 @@ pub struct Environment {
     own_input: bool,
     /// The source from which commands learn of regions that they did not reach.
     pub fabric: Option<Arc<dyn Fabric>>,
-    /// The regions that may be missing, besides the configured ones. `all` means every region.
-    pub allow_missing_regions: Vec<String>,
-    /// True if commands exit with 1 unless they can show that they have missed no known node.
-    pub strict: bool,
-    /// The files with nodes that `req`, `find`, `tasks run` and playbooks leave out. `-` is standard
-    /// input.
-    pub except: Vec<PathBuf>,
-    /// The name of the job that `req`, `tasks run` or a playbook creates or continues.
-    pub job: Option<String>,
-    /// The time after which that job expires. By default seven days.
-    pub job_expires: Option<Duration>,
-    /// The number or percentage of failed and silent nodes beyond which `req` and `tasks run` send no
-    /// further batch.
-    pub stop_at: Option<String>,
-    /// The options of the command line. For those that have a public field above, that field counts.
-    pub(crate) options: Options,
+    /// The options for discovery and jobs.
+    pub options: Options,
     /// The terminal on standard output, if there is one.
     pub(crate) terminal: Option<Terminal>,
     /// The words of the command line after the program's name, for advice. Empty if they are not known.
@@ -101,17 +86,8 @@ impl Environment {
 
     /// Returns this environment with the options of a command line.
     #[must_use]
-    pub fn with_options(self, options: Options) -> Self {
-        Self {
-            allow_missing_regions: options.allow_missing_regions.clone(),
-            strict: options.strict,
-            except: options.except.clone(),
-            job: options.job.clone(),
-            job_expires: options.expires,
-            stop_at: options.stop_at.clone(),
-            options,
-            ..self
-        }
+    pub fn with_options(&self, options: Options) -> Self {
+        Self { options, ..self.clone() }
     }
 
     pub(crate) fn arguments(&self) -> &[String] {
@@ -126,7 +102,7 @@ impl Environment {
     /// Returns true if the standard input of the process may contain a list of nodes to ask.
     pub(crate) fn has_own_input(&self) -> bool {
         let is_input = |path: &PathBuf| INPUT_NAMES.iter().any(|name| path.as_os_str() == *name);
-        self.own_input && !self.except.iter().any(is_input)
+        self.own_input && !self.options.except.iter().any(is_input)
     }
 
     /// Returns a variable. `None` if it is not set or empty.

@@ -61,7 +61,7 @@ pub use filter::{
 pub use job::{JobError, JobSummary, NodeCounts, OpenRegion};
 pub use limit::{Limit, LimitError, Pick};
 pub use missed::{Missed, MissedInRegion};
-pub use options::{Options, add_options};
+pub use options::Options;
 pub use request::{Ask, RequestError, new_request_id};
 pub use results::{Results, RpcReply, Stats, Status};
 pub use signer::{SignError, Signer, SignerError};

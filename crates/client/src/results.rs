@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use crate::client::Targets;
+use crate::regions::ReplyOrigin;
 use crate::text::{clean, clean_line};
 
 /// The result of an action on a node: the `statuscode` of a reply.
@@ -107,8 +108,55 @@ pub struct Results {
     pub action: String,
     /// The replies in order of arrival, including duplicates.
     pub replies: Vec<RpcReply>,
+    /// The origin of each reply, in the same order.
+    pub(crate) origins: Vec<ReplyOrigin>,
+    /// The asked nodes that have not replied, among those whose name a node of another region has too.
+    /// The statistics count only names.
+    pub(crate) silent_namesakes: BTreeSet<(String, ReplyOrigin)>,
+    /// True if the client has made each reply from a node's result, for `--wait`.
+    pub(crate) is_followed: bool,
     /// The statistics.
     pub stats: Stats,
+}
+
+impl Results {
+    /// Creates results that have no replies yet.
+    pub fn new(agent: String, action: String, stats: Stats) -> Self {
+        Self {
+            agent,
+            action,
+            replies: Vec::new(),
+            origins: Vec::new(),
+            silent_namesakes: BTreeSet::new(),
+            is_followed: false,
+            stats,
+        }
+    }
+
+    pub(crate) fn replies_with_origins(&self) -> impl Iterator<Item = (&RpcReply, &ReplyOrigin)> {
+        self.replies.iter().zip(&self.origins)
+    }
+
+    /// Sorts the replies by the names of their nodes.
+    pub(crate) fn sort(&mut self) {
+        let mut pairs: Vec<_> = self.replies.drain(..).zip(self.origins.drain(..)).collect();
+        pairs.sort_by(|(a, _), (b, _)| a.sender.cmp(&b.sender));
+        (self.replies, self.origins) = pairs.into_iter().unzip();
+    }
+
+    /// Returns some of the replies, with the statistics of all.
+    pub(crate) fn select<'a>(&'a self, mut is_selected: impl FnMut(&'a RpcReply) -> bool) -> Self {
+        let selected = self.replies_with_origins().filter(|(reply, _)| is_selected(reply));
+        let (replies, origins) =
+            selected.map(|(reply, origin)| (reply.clone(), origin.clone())).unzip();
+        Self {
+            replies,
+            origins,
+            silent_namesakes: self.silent_namesakes.clone(),
+            is_followed: self.is_followed,
+            ..Self::new(self.agent.clone(), self.action.clone(), self.stats.clone())
+        }
+    }
 }
 
 /// The statistics of one RPC request.

@@ -1,6 +1,5 @@
 //! Runs an action on nodes and collects their replies.
 
-mod gathered;
 mod reversal;
 mod run;
 
@@ -9,7 +8,6 @@ use std::time::Duration;
 use antiphon_wire::{Collective, IdError, Identity, RequestId};
 use serde_json::{Map, Value};
 
-pub(crate) use self::gathered::Gathered;
 use self::run::Run;
 use crate::client::{Client, ExchangeError};
 use crate::connection::ConnectionError;
@@ -96,36 +94,27 @@ pub(crate) fn patience_for(nodes: usize) -> Duration {
     PATIENCE_PER_NODE.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX))
 }
 
-/// Runs an action. Returns the replies when all nodes have answered, the timeout has passed, or the
-/// user interrupts the command.
-///
-/// # Errors
-/// Returns [`CallError`] if no node has answered yet. Later errors are only reported to `progress`.
-pub async fn call(
-    client: &mut Client,
-    call: &Call<'_>,
-    progress: &mut dyn FnMut(Progress<'_>),
-) -> Result<Results, CallError> {
-    Ok(call_on(Recipients::Awaited, client, call, progress).await?.results)
-}
-
-/// Runs an action like [`call`], with a request id that the caller chose.
+/// Runs an action like [`call_on`], with a request id that the caller chose.
 pub async fn call_as(
     client: &mut Client,
     id: RequestId,
     call: &Call<'_>,
     progress: &mut dyn FnMut(Progress<'_>),
 ) -> Result<Results, CallError> {
-    Ok(run(client, id, call, Recipients::Awaited, progress).await?.results)
+    run(client, id, call, Recipients::Awaited, progress).await
 }
 
-/// Runs an action like [`call`], on nodes that may not have shown their regions.
+/// Runs an action. Returns the replies when all nodes have answered, the timeout has passed, or the
+/// user interrupts the command.
+///
+/// # Errors
+/// Returns [`CallError`] if no node has answered yet. Later errors are only reported to `progress`.
 pub(crate) async fn call_on(
     recipients: Recipients,
     client: &mut Client,
     call: &Call<'_>,
     progress: &mut dyn FnMut(Progress<'_>),
-) -> Result<Gathered, CallError> {
+) -> Result<Results, CallError> {
     let id = new_request_id(client.signer().version()).map_err(ExchangeError::from)?;
     run(client, id, call, recipients, progress).await
 }
@@ -136,7 +125,7 @@ async fn run(
     call: &Call<'_>,
     recipients: Recipients,
     progress: &mut dyn FnMut(Progress<'_>),
-) -> Result<Gathered, CallError> {
+) -> Result<Results, CallError> {
     let main = client.config.main_collective.clone();
     let ttl = client.config.ttl;
     let nodes = call.nodes.map_or(1, <[Identity]>::len);

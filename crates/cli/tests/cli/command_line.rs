@@ -63,13 +63,22 @@ fn every_help_ends_with_examples_that_are_understood() {
 }
 
 #[test]
+#[allow(clippy::wildcard_enum_match_arm, reason = "the other commands must refuse the option")]
 fn only_commands_that_ask_nodes_accept_missing_regions() {
+    use antiphon_cli::args::Command as Subcommand;
     let read = |command: &str| {
         let line = format!("antiphon {command} --allow-missing-regions ap,sa");
         let cli = antiphon_cli::args::Cli::read(line.split(' '), Ok(None)).ok()?;
-        Some(
-            antiphon_client::Environment::default().with_options(cli.options).allow_missing_regions,
-        )
+        let options = match cli.command {
+            Subcommand::Ping(args) => args.options(),
+            Subcommand::Find(args) => args.options(),
+            Subcommand::Req(args) => args.options(),
+            Subcommand::Facts(args) => args.options(),
+            Subcommand::Playbook(command) => command.options(),
+            Subcommand::Tasks(command) => command.options(),
+            _ => antiphon_client::Options::default(),
+        };
+        Some(options.allow_missing_regions)
     };
     for command in ["ping", "find", "req a b", "facts os", "playbook plan x", "tasks run x"] {
         assert_eq!(read(command).unwrap(), ["ap", "sa"], "{command}");

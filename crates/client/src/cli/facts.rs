@@ -7,7 +7,8 @@ use clap::Args;
 use serde_json::{Map, Value};
 
 use super::discovery::Found;
-use super::progress::call_with_bar_on;
+use super::options::{GroupArgs, ReachArgs};
+use super::progress::call_with_bar;
 use super::view::{Fleet, Replies, View, mention_failures, verdict};
 use super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude, prepare,
@@ -18,9 +19,10 @@ use crate::client::Client;
 use crate::console::Console;
 use crate::ddl::find;
 use crate::environment::Environment;
+use crate::options::Options;
 use crate::render::{facts_text_in, finished_line, footer, tally, verbose_footer};
 use crate::results::Results;
-use crate::rpc::{Call, Gathered, Recipients};
+use crate::rpc::Call;
 
 const AGENT: &str = "rpcutil";
 const ACTION: &str = "get_fact";
@@ -51,13 +53,23 @@ pub struct FactsArgs {
     /// List the nodes, and show all statistics
     #[arg(short = 'v', long)]
     pub verbose: bool,
+    #[command(flatten)]
+    reach: ReachArgs,
+    #[command(flatten)]
+    grouping: GroupArgs,
 }
 
 impl FactsArgs {
+    /// Returns the options for discovery and jobs.
+    pub fn options(&self) -> Options {
+        self.reach.options()
+    }
+
     /// Asks the nodes for the fact and prints the distribution of its values.
     pub async fn run(mut self, console: &mut Console, environment: &Environment) -> ExitCode {
+        let environment = &environment.with_options(self.options());
         self.filter.warn_of_empty_condition(console);
-        let view = View::of_fact(&environment.options, self.format, &self.fact);
+        let view = View::of_fact(&self.grouping, self.format, &self.fact);
         let filter = view.and_then(|_| self.filter.filter(Some(AGENT)));
         if let Err(error) = prepare(&mut self.discovery, filter, console, environment).await {
             return conclude(Err(error), console);
@@ -76,15 +88,16 @@ impl FactsArgs {
     }
 
     async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
-        let view = View::of_fact(&session.client.options, self.format, &self.fact)?;
-        let (gathered, found) = self.gather(session).await?;
-        let results = &gathered.results;
+        let view = View::of_fact(&self.grouping, self.format, &self.fact)?;
+        session.prints_table = self.grouping.is_grouped();
+        let (results, found) = self.gather(session).await?;
+        let results = &results;
         if results.stats.responses() == 0 {
             return Err(found.fail(CommandError::NoResponses, session.console));
         }
-        let fleet = Fleet { replies: Replies::Action(&gathered), found: &found, absent: &[] };
+        let fleet = Fleet { replies: Replies::Action(results), found: &found, absent: &[] };
         mention_failures(&fleet, session);
-        let verdict = verdict(&gathered, session.console);
+        let verdict = verdict(results, session.console);
         if view.is_grouped {
             view.print_table(&fleet, session).await?;
             let footer = if self.verbose { verbose_footer } else { finished_line };
@@ -120,7 +133,7 @@ impl FactsArgs {
         view.print_blocks(&format!("{report}{footer}{missing}"), fleet, session).await
     }
 
-    async fn gather(&self, session: &mut Session<'_>) -> Result<(Gathered, Found), CommandError> {
+    async fn gather(&self, session: &mut Session<'_>) -> Result<(Results, Found), CommandError> {
         let wanted = self.filter.wanted_for(AGENT, ACTION, &session.client.config)?;
         let mut found = self.discovery.nodes(&wanted, session).await?;
         if found.nodes.is_empty() {
@@ -139,15 +152,12 @@ impl FactsArgs {
             timeout: listen.saturating_add(ddl.timeout()),
         };
         let bar = !self.format.is_document();
-        let mut gathered =
-            call_with_bar_on(Recipients::Awaited, session.client, &request, bar, session.console)
-                .await?;
-        let results = &mut gathered.results;
+        let mut results = call_with_bar(session.client, &request, bar, session.console).await?;
         results.stats.discover_time = found.duration;
         let silent = results.stats.no_responses.iter().map(String::as_str).collect();
         found
             .explain_silence(silent, self.discovery.purpose(session.client, &wanted), session)
             .await;
-        Ok((gathered, found))
+        Ok((results, found))
     }
 }

@@ -10,7 +10,7 @@ use clap::{Args, ValueEnum};
 use super::discovery::{DiscoveryMethod, Found};
 use super::job::OpenJob;
 use super::names::{leave_out, plain_names};
-use super::options::Format;
+use super::options::{ExceptArgs, Format, ReachArgs};
 use super::region::{self, LOCAL};
 use super::session::Session;
 use super::{
@@ -23,6 +23,7 @@ use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::job::{Job, JobSettings};
 use crate::openbolt::{Alias, Groups, Transport};
+use crate::options::Options;
 use crate::outcome::JobUse;
 
 /// The agent that discovery asks for, as in Choria. Every node has it.
@@ -52,6 +53,10 @@ pub struct FindArgs {
     /// from this region through a gateway.
     #[arg(skip)]
     pub gateway_region: Option<String>,
+    #[command(flatten)]
+    reach: ReachArgs,
+    #[command(flatten)]
+    except: ExceptArgs,
 }
 
 /// Returns the parser for output formats: the usual ones, and an inventory for OpenBolt.
@@ -63,8 +68,14 @@ fn formats() -> impl TypedValueParser<Value = Format> {
 }
 
 impl FindArgs {
+    /// Returns the options for discovery and jobs.
+    pub fn options(&self) -> Options {
+        Options { except: self.except.files.clone(), ..self.reach.options() }
+    }
+
     /// Finds the nodes and prints their names.
     pub async fn run(mut self, console: &mut Console, environment: &Environment) -> ExitCode {
+        let environment = &environment.with_options(self.options());
         self.filter.warn_of_empty_condition(console);
         let filter = self.filter.filter(Some(AGENT));
         if let Err(error) = prepare(&mut self.discovery, filter, console, environment).await {
@@ -90,7 +101,7 @@ impl FindArgs {
         let open = job::open_for_search(Some(&JobSettings::of(environment)), console)?;
         let method =
             self.discovery.choose_method(&profile.config, &profile.sources, &wanted, console)?;
-        let found = if method.asks_nodes(&wanted) || environment.strict {
+        let found = if method.asks_nodes(&wanted) || environment.options.strict {
             let mut client = connected(profile, &self.connect, console, environment).await?;
             let found = self.search(method, &wanted, &mut Session::new(&mut client, console)).await;
             client.close().await;
@@ -100,7 +111,7 @@ impl FindArgs {
                 console.warn("no discovery is sent, so the list may have nodes outside --federations; use --dm broadcast");
             }
             let allowed =
-                [profile.allow_missing_regions, environment.allow_missing_regions.clone()];
+                [profile.allow_missing_regions, environment.options.allow_missing_regions.clone()];
             method.look_up(&wanted, &allowed.concat(), console).await
         };
         self.print(found?, open, console)

@@ -36,6 +36,7 @@ use crate::job::{
     Access, Acting, Job, JobName, JobSettings, State, Work, has_chosen_name, is_stored,
     name_of_stored,
 };
+use crate::options::Options;
 use crate::text::some_nodes;
 
 pub(super) const EXCEPT: &str = "--except";
@@ -104,7 +105,7 @@ async fn open_after(
     };
     let exceptions = Exceptions::read(settings, session.console)?;
     exceptions.check_selections(&work)?;
-    let mut job = match (&settings.name, exceptions.stored) {
+    let mut job = match (&settings.options().job, exceptions.stored) {
         (Some(_), Some(path)) => {
             let problem =
                 format!("{} is a job's file, which cannot be combined with {JOB}", path.display());
@@ -188,7 +189,7 @@ pub(super) fn open_for_search(
 impl<'a> Exceptions<'a> {
     fn read(settings: &'a JobSettings, console: &mut Console) -> Result<Self, CommandError> {
         // A user may add the printed option to a command line that has it already.
-        let paths: BTreeSet<&PathBuf> = settings.except.iter().collect();
+        let paths: BTreeSet<&PathBuf> = settings.options().except.iter().collect();
         let (stored, lists): (Vec<_>, Vec<_>) = paths.into_iter().partition(|path| is_stored(path));
         if let [first, second, ..] = stored.as_slice() {
             let problem = format!(
@@ -250,13 +251,13 @@ fn read(path: &Path, console: &mut Console) -> Result<Excluded, CommandError> {
 /// Returns the option with which the command names a job or leaves out nodes, if it has one.
 pub(super) fn given_option(client: &Client) -> Option<&'static str> {
     let settings = client.job_settings.as_ref()?;
-    let except = (!settings.except.is_empty()).then_some(EXCEPT);
-    settings.name.as_ref().map(|_| JOB).or(except)
+    let except = (!settings.options().except.is_empty()).then_some(EXCEPT);
+    settings.options().job.as_ref().map(|_| JOB).or(except)
 }
 
 /// Returns the value of `--from-job`.
 pub(super) fn from_job(client: &Client) -> Option<&str> {
-    client.job_settings.as_ref()?.from_job.as_deref()
+    client.job_settings.as_ref()?.options().from_job.as_deref()
 }
 
 /// Removes the nodes that must not be asked from those that were found, and from those that were only
@@ -318,7 +319,8 @@ pub(super) struct LeftOut {
 impl LeftOut {
     /// Prints the effect, if the command has `--except`. With only `--job`, the closing lines show it.
     pub(super) fn report(&self, session: &mut Session<'_>) {
-        let has_except = session.client.job_settings.iter().any(|it| !it.except.is_empty());
+        let has_except =
+            session.client.job_settings.iter().any(|it| !it.options().except.is_empty());
         if !has_except || (self.nodes.is_empty() && self.remaining == 0) {
             return;
         }
@@ -337,12 +339,13 @@ impl LeftOut {
 
 /// Returns the value of `--stop-at`. Fails if it could stop nothing.
 pub(super) fn stop_at(batch: &BatchArgs, client: &Client) -> Result<Option<Count>, CommandError> {
-    let Some(JobSettings { stop_at: Some(text), name, except, .. }) = &client.job_settings else {
+    let (Some(text), Some(settings)) = (&batch.stop_at, &client.job_settings) else {
         return Ok(None);
     };
+    let Options { job, except, .. } = settings.options();
     let count =
         text.parse().map_err(|problem| CommandError::Option { option: STOP_AT, problem })?;
-    let continues_named_job = name.is_some() || except.iter().any(|path| has_chosen_name(path));
+    let continues_named_job = job.is_some() || except.iter().any(|path| has_chosen_name(path));
     if !continues_named_job && !batch.is_batched() {
         return Err(CommandError::Needs { needing: STOP_AT, missing: "--batch or --job" });
     }

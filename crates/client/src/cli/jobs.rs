@@ -14,9 +14,10 @@ use clap::{Args, Subcommand};
 pub use dismiss::DismissArgs;
 use document::ListedJob;
 pub use document::{JobDocument, JobsDocument};
-pub use retry::{RetryArgs, RetryNodesArgs};
+pub use retry::RetryArgs;
 use text::Notices;
 
+use super::options::UnusedLabArgs;
 use super::playbook::{holds_nodes, review_content, review_job};
 use super::{CommandError, FormatArgs, Verdict, conclude};
 use crate::console::Console;
@@ -41,6 +42,8 @@ pub struct JobsArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
+    #[command(flatten)]
+    _lab: UnusedLabArgs,
 }
 
 /// The commands for one job.
@@ -48,12 +51,8 @@ pub struct JobsArgs {
 pub enum JobsCommand {
     /// Show a job's nodes, grouped by state
     Show(JobArgs),
-    /// The same as [`Self::RetryNodes`] without names. The command line gives only that variant.
-    #[command(skip)]
-    Retry(RetryArgs),
     /// Let the next run repeat the action on failed, silent or named nodes; without names, also release a hold
-    #[command(name = "retry")]
-    RetryNodes(RetryNodesArgs),
+    Retry(RetryArgs),
     /// Let a job finish without certain nodes, or without a region
     Dismiss(DismissArgs),
     /// Remove a job; running its command again would then repeat the action on all nodes
@@ -68,6 +67,8 @@ pub struct JobArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
+    #[command(flatten)]
+    _lab: UnusedLabArgs,
 }
 
 impl JobsArgs {
@@ -87,10 +88,7 @@ impl JobsArgs {
         match &self.command {
             None => return list(&folder, self.format, console, environment),
             Some(JobsCommand::Show(args)) => args.show(&folder, console, environment)?,
-            Some(JobsCommand::Retry(args)) => args.retry(&[], &folder, console, environment)?,
-            Some(JobsCommand::RetryNodes(RetryNodesArgs { retry, nodes })) => {
-                retry.retry(nodes, &folder, console, environment)?;
-            }
+            Some(JobsCommand::Retry(args)) => args.retry(&folder, console, environment)?,
             Some(JobsCommand::Dismiss(args)) => args.dismiss(&folder, console, environment)?,
             Some(JobsCommand::Forget(args)) => args.forget(&folder, console)?,
         }

@@ -141,7 +141,7 @@ fn broadcast(job: &Job<'_>, profile: Profile, choria: &Choria) -> Result<ExitCod
 fn environment() -> Environment {
     let mut environment = Environment::of_process();
     environment.folder = environment.logical_folder().to_owned();
-    environment.allow_missing_regions = list(environment.get(ALLOW_VARIABLE));
+    environment.options.allow_missing_regions = list(environment.get(ALLOW_VARIABLE));
     environment
 }
 

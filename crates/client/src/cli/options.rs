@@ -13,6 +13,7 @@ use crate::config::{Config, Profile, Protocol, Source};
 use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::filter::FilterWords;
+use crate::options::Options;
 
 /// The options that choose the configuration.
 #[derive(Clone, Debug, Default, Args)]
@@ -123,6 +124,110 @@ impl FilterArgs {
     }
 }
 
+/// The options that decide whether missed regions and nodes fail a command.
+#[derive(Clone, Debug, Default, Args)]
+pub(super) struct ReachArgs {
+    /// Do not fail if these regions cannot be reached. Give names, patterns with *, or the word all
+    /// [default: as configured]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    allow_missing_regions: Vec<String>,
+    /// Exit with 1 if a known node was missed, if a site or a region that is allowed to be missing was
+    /// not reached, or if a region has no node list
+    #[arg(long)]
+    strict: bool,
+}
+
+impl ReachArgs {
+    pub(super) fn options(&self) -> Options {
+        Options {
+            allow_missing_regions: self.allow_missing_regions.clone(),
+            strict: self.strict,
+            ..Options::default()
+        }
+    }
+}
+
+/// The option that excludes nodes.
+#[derive(Clone, Debug, Default, Args)]
+pub(super) struct ExceptArgs {
+    /// Exclude the nodes in this file, which can be a node list, the result of an earlier command, or
+    /// the file that an incomplete run has stored; - means standard input
+    #[arg(long = "except", id = "except", value_name = "FILE")]
+    pub(super) files: Vec<PathBuf>,
+}
+
+/// The options that choose the nodes for a change, apart from filters.
+#[derive(Clone, Debug, Default, Args)]
+pub(super) struct TargetArgs {
+    #[command(flatten)]
+    reach: ReachArgs,
+    #[command(flatten)]
+    except: ExceptArgs,
+    /// Select the nodes on which this job succeeded, for example to reverse it; filters narrow them
+    #[arg(long, value_name = "NAME")]
+    from_job: Option<String>,
+}
+
+impl TargetArgs {
+    pub(super) fn options(&self) -> Options {
+        Options {
+            except: self.except.files.clone(),
+            from_job: self.from_job.clone(),
+            ..self.reach.options()
+        }
+    }
+}
+
+/// The options of the commands that run a job.
+#[derive(Clone, Debug, Default, Args)]
+pub(super) struct RunJobArgs {
+    #[command(flatten)]
+    targets: TargetArgs,
+    /// Create or continue this job. You can safely rerun the command: unless you ask for a retry,
+    /// Antiphon never resends the action to a node that may have run it (though in rare cases a cluster
+    /// of brokers can duplicate it), and the command exits with 0 only when the job is finished
+    #[arg(long, value_name = "NAME")]
+    job: Option<String>,
+    /// How long after its first run the job expires, such as 12h. An expired job sends no more requests
+    /// [default: 7d]
+    #[arg(long, value_name = "DURATION", value_parser = duration, requires = "job")]
+    expires: Option<Duration>,
+}
+
+impl RunJobArgs {
+    pub(super) fn options(&self) -> Options {
+        Options { job: self.job.clone(), expires: self.expires, ..self.targets.options() }
+    }
+}
+
+/// The options that group the nodes in one table.
+#[derive(Clone, Debug, Default, Args)]
+pub(super) struct GroupArgs {
+    /// Print one table that groups the nodes by their replies and counts them by region, instead of
+    /// each reply
+    #[arg(long)]
+    pub(super) group: bool,
+    /// Group the nodes by these outputs, such as ensure,arch. Use dots for nested values. Implies --group
+    #[arg(long, value_name = "OUTPUTS", value_delimiter = ',', value_parser = output_name)]
+    pub(super) group_by: Vec<String>,
+}
+
+impl GroupArgs {
+    /// Returns true if the user has asked for the table.
+    pub(super) fn is_grouped(&self) -> bool {
+        self.group || !self.group_by.is_empty()
+    }
+}
+
+/// The option `--lab` of the commands that connect to nothing. Users of a lab add it to every command.
+#[derive(Clone, Debug, Default, Args)]
+pub(super) struct UnusedLabArgs {
+    /// Has no effect, because a lab's jobs and playbook runs are stored with your others
+    // Commands with the id `lab` depend on the saved context.
+    #[arg(long = "lab", id = "unused-lab", value_name = "DIR")]
+    _lab: Option<PathBuf>,
+}
+
 /// The options for the output format.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct FormatArgs {
@@ -172,4 +277,15 @@ pub(super) fn seconds(text: &str) -> Result<Duration, String> {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).map_err(|_| bad()),
         Err(_) => humantime::parse_duration(text).map_err(|_| bad()),
     }
+}
+
+/// Parses a duration with a unit (`90s`, `12h`).
+pub(super) fn duration(text: &str) -> Result<Duration, &'static str> {
+    let duration = humantime::parse_duration(text).ok().filter(|duration| duration.as_secs() > 0);
+    duration.ok_or("expected a duration of at least a second, such as 90s, 12h or 30d")
+}
+
+fn output_name(text: &str) -> Result<String, &'static str> {
+    let name = Some(text.trim()).filter(|name| !name.is_empty());
+    name.map(str::to_owned).ok_or("expected the names of outputs, such as ensure,arch")
 }

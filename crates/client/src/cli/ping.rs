@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::answering::alive;
 use super::names::plain_names;
-use super::options::seconds;
+use super::options::{ReachArgs, seconds};
 use super::reach::{Purpose, Reach};
 use super::{
     CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, PingedNodes, Verdict,
@@ -24,6 +24,7 @@ use crate::discovery::{Continue, Pong, WINDOW};
 use crate::environment::Environment;
 use crate::fabric::{Missing, MissingRegion};
 use crate::filter::named_by;
+use crate::options::Options;
 use crate::outcome::JobUse;
 use crate::reach::{Finding, NO_NODE_ANSWERED, Search, SearchEvent, Searched, search};
 use crate::render::{Context, PingAnswer, PingOutcome, ping_document, ping_line, ping_summary};
@@ -43,7 +44,8 @@ pub struct PingArgs {
     #[command(flatten)]
     pub format: FormatArgs,
     /// Stop after this many replies
-    #[arg(long, value_name = "N")]
+    // A ping that ends early cannot show which nodes it has missed.
+    #[arg(long, value_name = "N", conflicts_with = "strict")]
     pub expect: Option<usize>,
     /// How long to wait for replies, in seconds [default: the discovery timeout]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
@@ -54,9 +56,16 @@ pub struct PingArgs {
     /// Show only the statistics
     #[arg(long, conflicts_with = "names")]
     pub silent: bool,
+    #[command(flatten)]
+    reach: ReachArgs,
 }
 
 impl PingArgs {
+    /// Returns the options for discovery and jobs.
+    pub fn options(&self) -> Options {
+        self.reach.options()
+    }
+
     /// Pings the nodes and prints their answers.
     pub async fn run(self, console: &mut Console, environment: &Environment) -> ExitCode {
         Box::pin(self.run_expecting(console, environment, async { ExpectedRegions::default() }))
@@ -83,6 +92,7 @@ impl PingArgs {
         expected: impl Future<Output = ExpectedRegions>,
         explain: impl AsyncFnOnce(PingedNodes) -> Option<String>,
     ) -> ExitCode {
+        let environment = &environment.with_options(self.options());
         let start = Instant::now();
         // Reports an invalid filter before connecting to a broker.
         if let Err(error) = self.filter.filter(None) {

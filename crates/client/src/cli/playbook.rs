@@ -36,6 +36,7 @@ use crate::config::Config;
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::one_line;
+use crate::options::Options;
 use crate::playbook::{Playbook, Problem, has_tasks};
 use crate::tasks::Source;
 
@@ -61,8 +62,23 @@ pub enum PlaybookCommand {
 }
 
 impl PlaybookCommand {
+    /// Returns the options for discovery and jobs.
+    pub fn options(&self) -> Options {
+        match self {
+            Self::Plan(args) => args.targets.options(),
+            Self::Run(args) => args.job.options(),
+            Self::Check(_)
+            | Self::Resume(_)
+            | Self::Undo(_)
+            | Self::Stop(_)
+            | Self::List(_)
+            | Self::Show(_) => Options::default(),
+        }
+    }
+
     /// Runs the command.
     pub async fn run(self, console: &mut Console, environment: &Environment) -> ExitCode {
+        let environment = &environment.with_options(self.options());
         let result = match self {
             Self::Check(args) => args.check(console, environment).map(Verdict::exit),
             Self::Plan(args) => Box::pin(args.plan(console, environment)).await,

@@ -6,7 +6,7 @@ use super::CommandError;
 use crate::client::Client;
 use crate::console::Console;
 use crate::results::Results;
-use crate::rpc::{Call, Gathered, Progress, Recipients, call_on};
+use crate::rpc::{Call, Progress, Recipients, call_on};
 
 /// Runs an action. Shows a progress bar if `wanted`, and prints warnings as they occur.
 pub(super) async fn call_with_bar(
@@ -15,7 +15,7 @@ pub(super) async fn call_with_bar(
     wanted: bool,
     console: &mut Console,
 ) -> Result<Results, CommandError> {
-    Ok(call_with_bar_on(Recipients::Awaited, client, request, wanted, console).await?.results)
+    call_with_bar_on(Recipients::Awaited, client, request, wanted, console).await
 }
 
 /// Does the same as [`call_with_bar`], on nodes that may not have shown their regions.
@@ -25,7 +25,7 @@ pub(super) async fn call_with_bar_on(
     request: &Call<'_>,
     wanted: bool,
     console: &mut Console,
-) -> Result<Gathered, CommandError> {
+) -> Result<Results, CommandError> {
     let template = "{pos} / {len}  {elapsed:>4} [{bar:50}] {percent:>3}%";
     let bar = new_bar(template, request.nodes.map_or(1, <[_]>::len), wanted, console);
     bar.tick();

@@ -90,11 +90,7 @@ impl Reach {
         reach.shortfall.missed = Missed::of(&judgement);
         // A gateway that only observes must not change the output of scripts, or make cron send mail.
         // A table of groups stands for the whole fleet, so it shows these nodes even in a pipe.
-        let options = &session.client.options;
-        let shows_missed = session.console.progress
-            || options.wait
-            || options.group
-            || !options.group_by.is_empty();
+        let shows_missed = session.console.progress || session.prints_table;
         for region in judgement.informative_regions() {
             reach.shortfall.missed.unlisted_regions.remove(&region);
             if !shows_missed {

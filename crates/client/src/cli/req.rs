@@ -11,11 +11,12 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use antiphon_errors::Exit;
+use antiphon_playbook::Count;
 use clap::{Args, ValueEnum};
 
 pub use self::help::AgentHelp;
 use self::run::Plan;
-use super::options::seconds;
+use super::options::{GroupArgs, RunJobArgs, duration, seconds};
 use super::piped::refuse_list;
 use super::session::Session;
 use super::{
@@ -57,11 +58,11 @@ pub struct ReqArgs {
     #[command(flatten)]
     pub format: FormatArgs,
     /// Which replies to show [default: as the agent's DDL specifies]
-    #[arg(long, value_enum, value_name = "WHICH")]
+    #[arg(long, value_enum, value_name = "WHICH", conflicts_with_all = ["group", "group_by"])]
     pub display: Option<DisplayArg>,
     /// Print only the names of the nodes that replied, including failed ones, or of those that
     /// --display selects
-    #[arg(long, conflicts_with_all = ["json", "output", "verbose", "reply_to"])]
+    #[arg(long, conflicts_with_all = ["json", "output", "verbose", "reply_to", "group", "group_by"])]
     pub senders: bool,
     /// Sort the replies by node name
     #[arg(long)]
@@ -77,16 +78,38 @@ pub struct ReqArgs {
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub timeout: Option<Duration>,
     /// Have the nodes send their replies to this subject, and do not wait for them
-    #[arg(long, value_name = "SUBJECT")]
+    #[arg(long, value_name = "SUBJECT", conflicts_with_all = ["group", "group_by"])]
     pub reply_to: Option<String>,
+    /// For puppet runonce, shell start and shell run: count a node as done only when its run or command
+    /// has succeeded. --batch then starts the next node as soon as one has finished. Use shell start for
+    /// long commands. With shell run, Choria's agent reports exit code 0 for a command that a signal has
+    /// ended
+    #[arg(long, conflicts_with = "reply_to")]
+    wait: bool,
+    /// How long a Puppet run may take to appear, in addition to any splay [default: 2m]
+    #[arg(long, value_name = "DURATION", value_parser = duration, requires = "wait")]
+    start_timeout: Option<Duration>,
+    /// How long a Puppet run or a command may take before its result is unknown, and how long to wait for
+    /// a node that is busy with another run. It kills nothing. For shell run, the input timeout= takes its
+    /// place [default: 30m]
+    #[arg(long, value_name = "DURATION", value_parser = duration, requires = "wait")]
+    run_timeout: Option<Duration>,
+    /// Show only the successful replies that match OUTPUT=VALUE, or another of the operators == != =~ <
+    /// <= > >=; all conditions must hold. This does not select nodes: all of them still run the action
+    #[arg(long, value_name = "CONDITION", conflicts_with = "reply_to")]
+    show_if: Vec<String>,
+    #[command(flatten)]
+    job: RunJobArgs,
+    #[command(flatten)]
+    grouping: GroupArgs,
 }
 
 /// The options that limit how many nodes are asked, and how many at once.
 #[derive(Clone, Debug, Default, Args)]
 pub struct BatchArgs {
     /// Send the request to this many nodes at a time, such as 20 or 10%
-    #[arg(long, value_name = "SIZE")]
-    pub batch: Option<usize>,
+    #[arg(long, value_name = "SIZE", value_parser = batch_size)]
+    pub batch: Option<Count>,
     /// The pause between two batches, in seconds [default: 1]
     #[arg(long, value_name = "SECONDS", value_parser = seconds, requires = "batch")]
     pub batch_sleep: Option<Duration>,
@@ -97,6 +120,10 @@ pub struct BatchArgs {
     /// Choose the nodes for --limit at random; the same seed chooses the same nodes
     #[arg(long, value_name = "SEED", requires = "limit")]
     pub limit_seed: Option<u64>,
+    /// Do not send the request to further nodes while more than N nodes have failed or not replied, such
+    /// as 0, 10 or 5%. Needs --batch or --job
+    #[arg(long, value_name = "N")]
+    pub stop_at: Option<String>,
 }
 
 /// The answers to show.
@@ -113,12 +140,17 @@ pub enum DisplayArg {
 }
 
 impl ReqArgs {
+    /// Returns the options for discovery and jobs.
+    pub fn options(&self) -> Options {
+        self.job.options()
+    }
+
     /// Sends the request and prints the answers.
     pub async fn run(mut self, console: &mut Console, environment: &Environment) -> ExitCode {
+        let environment = &environment.with_options(self.options());
         // Reports mistakes in the request before connecting to a broker.
         let planned = self.connect.profile(environment);
-        let planned = planned
-            .and_then(|profile| self.checked(&profile.config, &environment.options, console));
+        let planned = planned.and_then(|profile| self.checked(&profile.config, console));
         let prepared = match planned {
             Ok(plan) if plan.is_for_any_node() => refuse_list("the broker", environment),
             Ok(plan) => {
@@ -143,8 +175,8 @@ impl ReqArgs {
     }
 
     async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
-        let plan =
-            self.checked(&session.client.config, &session.client.options, session.console)?;
+        let plan = self.checked(&session.client.config, session.console)?;
+        session.prints_table = self.wait || self.grouping.is_grouped();
         warnings::before_request(self, &session.client.config.libraries, session.console);
         if self.format.is_document() && !matches!(self.show(), Show::Described | Show::All) {
             session.console.warn(
@@ -157,14 +189,8 @@ impl ReqArgs {
     }
 
     /// Plans the request. If it is refused, also mentions a damaged DDL, which may be the reason.
-    fn checked(
-        &self,
-        config: &Config,
-        options: &Options,
-        console: &mut Console,
-    ) -> Result<Plan, CommandError> {
-        self.plan(config, options)
-            .inspect_err(|_| warnings::after_refusal(self, &config.libraries, console))
+    fn checked(&self, config: &Config, console: &mut Console) -> Result<Plan, CommandError> {
+        self.plan(config).inspect_err(|_| warnings::after_refusal(self, &config.libraries, console))
     }
 
     fn show(&self) -> Show {
@@ -192,20 +218,27 @@ impl BatchArgs {
     }
 
     pub(super) fn is_batched(&self) -> bool {
-        self.batch.is_some_and(|size| size > 0)
+        self.batch.is_some_and(|size| size != Count::Nodes(0))
     }
 
     /// Returns the batches for the nodes of the client's job.
     pub(super) fn batches(&self, client: &Client) -> Option<Batches> {
-        self.batches_of(client.job.percent_base(), &client.options)
+        self.batches_of(client.job.percent_base())
     }
 
     /// Returns the batches, if a percentage refers to this number of nodes.
-    pub(super) fn batches_of(&self, nodes: usize, options: &Options) -> Option<Batches> {
-        let given = self.batch.filter(|_| self.is_batched())?;
-        let size = options.batch_share.map_or(given, |share| share.of_at_least_one(nodes));
+    pub(super) fn batches_of(&self, nodes: usize) -> Option<Batches> {
+        let size = match self.batch.filter(|_| self.is_batched())? {
+            Count::Nodes(size) => size,
+            share @ Count::Percent(_) => share.of_at_least_one(nodes),
+        };
         Some(Batches { size, pause: self.batch_sleep.unwrap_or(Duration::from_secs(1)) })
     }
+}
+
+fn batch_size(text: &str) -> Result<Count, &'static str> {
+    let size = text.parse().ok().filter(|size| *size != Count::Percent(0));
+    size.ok_or("expected a number of nodes, or 1% to 100%")
 }
 
 /// Returns a seed that depends on the current time.

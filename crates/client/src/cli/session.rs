@@ -15,6 +15,8 @@ pub(super) struct Session<'a> {
     pub(super) console: &'a mut Console,
     /// The regions that may be missing, because a person has dismissed them from the command's job.
     pub(super) dismissed_regions: BTreeSet<String>,
+    /// True if the user has asked for a table of all nodes, with `--group` or `--wait`.
+    pub(super) prints_table: bool,
     /// The message that follows the closing lines of the command.
     pub(super) last_line: Option<String>,
     pub(super) reminder: Option<Reminder>,
@@ -37,6 +39,7 @@ impl<'a> Session<'a> {
             client,
             console,
             dismissed_regions: BTreeSet::new(),
+            prints_table: false,
             last_line: None,
             reminder: None,
             named_after_table: Vec::new(),

@@ -19,6 +19,7 @@ pub use status::StatusArgs;
 
 use crate::console::Console;
 use crate::environment::Environment;
+use crate::options::Options;
 
 /// The commands of `antiphon tasks`.
 #[derive(Clone, Debug, Subcommand)]
@@ -34,8 +35,18 @@ pub enum TasksCommand {
 }
 
 impl TasksCommand {
+    /// Returns the options for discovery and jobs.
+    pub fn options(&self) -> Options {
+        match self {
+            Self::Run(args) => args.job.options(),
+            Self::Status(args) => args.reach.options(),
+            Self::List(_) | Self::Show(_) => Options::default(),
+        }
+    }
+
     /// Runs the command.
     pub async fn run(self, console: &mut Console, environment: &Environment) -> ExitCode {
+        let environment = &environment.with_options(self.options());
         match self {
             Self::List(args) => Box::pin(args.run(console, environment)).await,
             Self::Show(args) => Box::pin(args.run(console, environment)).await,

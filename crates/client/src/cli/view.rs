@@ -9,6 +9,7 @@ use antiphon_output::human;
 use antiphon_wire::Identity;
 
 pub(super) use self::census::{Fleet, Replies};
+use super::options::GroupArgs;
 use super::session::{Reminder, Session};
 use super::{CommandError, FormatArgs, Verdict, region};
 use crate::console::Console;
@@ -17,10 +18,9 @@ use crate::environment::Terminal;
 use crate::grouping::{Columns, Groups, Status};
 use crate::job::{Job, State};
 use crate::missed::Missed;
-use crate::options::Options;
 use crate::outputs::Output;
 use crate::render::{Form, Space, Table};
-use crate::rpc::Gathered;
+use crate::results::Results;
 use crate::show_if::Condition;
 use crate::text::{height_at_terminal, some_nodes};
 
@@ -55,20 +55,21 @@ enum Stream {
 impl View {
     /// Returns the view for the replies to an action.
     pub(super) fn of_action(
-        options: &Options,
+        grouping: &GroupArgs,
+        show_if: &[String],
         format: FormatArgs,
         agent: &str,
         action: &Action,
     ) -> Result<Self, CommandError> {
         let output =
             |name: &str| Output::of(agent, action, name).map_err(|error| error.to_string());
-        let conditions = options.show_if.iter().map(|typed| Condition::parse(typed, agent, action));
+        let conditions = show_if.iter().map(|typed| Condition::parse(typed, agent, action));
         let conditions = conditions.collect::<Result<_, _>>().map_err(|error| {
             CommandError::Option { option: "--show-if", problem: error.to_string() }
         })?;
         Ok(Self {
             conditions,
-            ..Self::new(options, format, Columns::of_action(agent, action), output)?
+            ..Self::new(grouping, format, Columns::of_action(agent, action), output)?
         })
     }
 
@@ -83,7 +84,7 @@ impl View {
 
     /// Returns the view for the values of a fact. `--group-by` names parts of a structured fact.
     pub(super) fn of_fact(
-        options: &Options,
+        grouping: &GroupArgs,
         format: FormatArgs,
         fact: &str,
     ) -> Result<Self, CommandError> {
@@ -96,30 +97,30 @@ impl View {
                 rest.map_or_else(|| format!("{VALUE}.{name}"), |rest| format!("{VALUE}{rest}"));
             Ok(Output::at(&path).named(name))
         };
-        Self::new(options, format, Columns::Chosen(vec![Output::at(VALUE).named(fact)]), output)
+        Self::new(grouping, format, Columns::Chosen(vec![Output::at(VALUE).named(fact)]), output)
     }
 
     /// Returns the view for the results of a task, which declares no outputs.
-    pub(super) fn of_task(options: &Options, format: FormatArgs) -> Result<Self, CommandError> {
+    pub(super) fn of_task(grouping: &GroupArgs, format: FormatArgs) -> Result<Self, CommandError> {
         let columns = Columns::Identical { declared: Vec::new() };
-        Self::new(options, format, columns, |name| Ok(Output::at(name)))
+        Self::new(grouping, format, columns, |name| Ok(Output::at(name)))
     }
 
     fn new(
-        options: &Options,
+        grouping: &GroupArgs,
         format: FormatArgs,
         default: Columns,
         output: impl Fn(&str) -> Result<Output, String>,
     ) -> Result<Self, CommandError> {
-        let option = if options.group_by.is_empty() { "--group" } else { "--group-by" };
+        let option = if grouping.group_by.is_empty() { "--group" } else { "--group-by" };
         let refuse = |problem| CommandError::Option { option, problem };
-        let is_grouped = options.group || !options.group_by.is_empty();
+        let is_grouped = grouping.is_grouped();
         if is_grouped && format.is_document() {
             return Err(refuse(
                 "prints a table, and cannot be combined with JSON or YAML".to_owned(),
             ));
         }
-        let chosen: Result<Vec<_>, _> = options.group_by.iter().map(|name| output(name)).collect();
+        let chosen: Result<Vec<_>, _> = grouping.group_by.iter().map(|name| output(name)).collect();
         let chosen = chosen.map_err(refuse)?;
         let columns = if chosen.is_empty() { default } else { Columns::Chosen(chosen) };
         Ok(Self { is_grouped, columns, conditions: Vec::new() })
@@ -204,9 +205,9 @@ fn names_all_missed(missed: &Missed, warned: &[String], job: &Job, groups: &Grou
 
 /// Returns the verdict on the replies. Warns of silent nodes that the statistics lack, because a node of the
 /// same name has replied.
-pub(super) fn verdict(gathered: &Gathered, console: &mut Console) -> Verdict {
-    let stats = &gathered.results.stats;
-    let silent = gathered.silent_namesakes.iter().map(|(name, _)| name.as_str());
+pub(super) fn verdict(results: &Results, console: &mut Console) -> Verdict {
+    let stats = &results.stats;
+    let silent = results.silent_namesakes.iter().map(|(name, _)| name.as_str());
     let silent: BTreeSet<_> = silent.filter(|name| !stats.no_responses.contains(*name)).collect();
     if silent.is_empty() {
         return Verdict::of(stats);

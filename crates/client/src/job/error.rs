@@ -131,8 +131,8 @@ impl JobError {
     }
 }
 
-/// Returns the end of the message about a locked file. The process is looked up only now, because the
-/// released variant cannot gain a field. Its command line is not shown, because it may contain secrets.
+/// Returns the end of the message about a locked file. The command line of the process is not shown,
+/// because it may contain secrets.
 fn advice_on_holder(path: &Path) -> String {
     match Locks::read().holder(path) {
         Some(process) => format!(

@@ -94,7 +94,7 @@ impl Job {
     /// Continuing would skip the nodes that both have changed.
     pub(super) fn other_origin(&self, settings: &JobSettings) -> Option<String> {
         let stored = &self.progress.inheritance.as_ref()?.origin.name;
-        let given = settings.from_job.as_ref().filter(|given| *given != stored)?;
+        let given = settings.options().from_job.as_ref().filter(|given| *given != stored)?;
         Some(format!(
             "it selects the nodes of job {stored}, not those of job {given}; to select those, use --job with a new name"
         ))
@@ -122,9 +122,9 @@ impl Job {
 /// Returns the origin of the nodes that the job of `--job` or `--except` has taken over. Ignores errors,
 /// because opening that job reports them.
 pub(crate) fn stored_origin(settings: &JobSettings) -> Option<Origin> {
-    let path = match &settings.name {
+    let path = match &settings.options().job {
         Some(name) => settings.folder().ok()?.path(&name.parse().ok()?),
-        None => settings.except.iter().find(|path| is_stored(path))?.clone(),
+        None => settings.options().except.iter().find(|path| is_stored(path))?.clone(),
     };
     let (_, content) = JobFile::open(&path, Access::Read).ok()?;
     content.progress.inheritance.map(|inheritance| inheritance.origin)

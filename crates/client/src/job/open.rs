@@ -1,7 +1,7 @@
 //! Begins a job, or opens a stored one and checks that a command continues it.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use antiphon_wire::Version;
@@ -18,6 +18,7 @@ use super::{
 };
 use crate::ddl::changes_nothing;
 use crate::environment::Environment;
+use crate::options::Options;
 use crate::request::new_request_id;
 
 /// The time after which a job expires, unless `--expires` sets another.
@@ -26,19 +27,9 @@ const LIFETIME_DEFAULT: Duration = Duration::from_secs(7 * 86_400);
 /// The settings of a command for its job.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct JobSettings {
-    /// The files of `--except`.
-    pub(crate) except: Vec<PathBuf>,
-    /// The value of `--job`.
-    pub(crate) name: Option<String>,
-    /// The value of `--from-job`.
-    pub(crate) from_job: Option<String>,
-    /// The value of `--expires`.
-    lifetime: Option<Duration>,
-    /// The value of `--stop-at`.
-    pub(crate) stop_at: Option<String>,
     /// The words of the command line after the program's name. Empty if they are not known.
     pub(crate) arguments: Vec<String>,
-    /// The environment, in which the runs of playbooks are found.
+    /// The environment, with the options of the command.
     pub(crate) environment: Environment,
     /// `None` without a home directory.
     folder: Option<Folder>,
@@ -59,16 +50,15 @@ pub(crate) struct Work {
 impl JobSettings {
     pub(crate) fn of(environment: &Environment) -> Self {
         Self {
-            except: environment.except.clone(),
-            name: environment.job.clone(),
-            from_job: environment.options.from_job.clone(),
-            lifetime: environment.job_expires,
-            stop_at: environment.stop_at.clone(),
             arguments: environment.arguments().to_vec(),
             environment: environment.clone(),
             folder: Folder::of(environment).ok(),
             user: User::of(environment),
         }
+    }
+
+    pub(crate) fn options(&self) -> &Options {
+        &self.environment.options
     }
 
     pub(crate) fn folder(&self) -> Result<&Folder, JobError> {
@@ -280,7 +270,8 @@ fn difference(header: Option<&Header>, work: &Work, settings: &JobSettings) -> O
     if !header.is_some_and(|header| header.has_inputs(&work.inputs)) {
         return Some("it was created with different inputs or steps, which cannot be shown because only their digest is stored".to_owned());
     }
-    let other_lifetime = settings.lifetime.filter(|given| millis(*given) != stored.lifetime_ms)?;
+    let other_lifetime =
+        settings.options().expires.filter(|given| millis(*given) != stored.lifetime_ms)?;
     let [stored, given] = [stored.lifetime(), other_lifetime].map(humantime::format_duration);
     Some(format!("it expires after {stored}, not after {given}"))
 }
@@ -292,7 +283,7 @@ fn define(work: &Work, settings: &JobSettings) -> Result<Definition, JobError> {
         inputs: InputsDigest::new(&work.inputs.compared, random()?),
         user: settings.user.clone(),
         begun_ms: now_ms(),
-        lifetime_ms: millis(settings.lifetime.unwrap_or(LIFETIME_DEFAULT)),
+        lifetime_ms: millis(settings.options().expires.unwrap_or(LIFETIME_DEFAULT)),
     })
 }
 

@@ -73,8 +73,7 @@ impl State {
 }
 
 impl NodeCounts {
-    /// Adds nodes. Those that have passed have no field, because a new one would break programs that use
-    /// this type.
+    /// Adds nodes. Those that have passed are in none of the counts.
     pub(super) fn add(&mut self, state: State, nodes: usize) {
         *match state {
             State::Done => &mut self.done,

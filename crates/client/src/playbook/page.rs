@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use antiphon_playbook::{HERE, Midway, Name, Purpose};
+use antiphon_playbook::{HERE, Name, Purpose};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use regex::Regex;
 use serde_json::Value;
@@ -26,11 +26,7 @@ const NODES_MAX: usize = 500;
 
 /// Returns the report as an HTML page.
 pub fn page(report: &Report) -> String {
-    full_page(report, &Midway::default())
-}
-
-/// Does the same as [`page`], and adds the nodes that the run has left in the middle of their steps.
-pub(crate) fn full_page(report: &Report, midway: &Midway) -> String {
+    let midway = &report.midway;
     let state = report.state_word();
     let page = html! {
         (DOCTYPE)

@@ -79,15 +79,6 @@ pub struct Report {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("$comment" = "since 0.6.0"))]
     pub job: Option<crate::JobSummary>,
-}
-
-/// The report of a run.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
-#[schemars(rename = "antiphon.playbook.v1")]
-pub struct FullReport {
-    /// The fields that are released as a type of their own, which cannot get new ones.
-    #[serde(flatten)]
-    pub report: Report,
     /// The nodes that have got some of their steps, but have not passed all. Left out if there are none.
     #[serde(skip_serializing_if = "Midway::is_empty")]
     #[schemars(extend("$comment" = "since 0.10.0"))]
@@ -168,9 +159,9 @@ impl State {
     }
 }
 
-impl FullReport {
-    /// Does the same as [`Report::new`].
-    pub(crate) fn new(
+impl Report {
+    /// Creates the report of a run from its journal, which shows no skipped nodes or missing regions.
+    pub fn new(
         playbook: Playbook,
         begun: &Begun,
         records: &[Record],
@@ -198,7 +189,7 @@ impl FullReport {
             }
         });
         let went_offline = replayed.run.missed().clone();
-        let report = Report {
+        Ok(Self {
             schema: SCHEMA,
             run: begun.setup.id.clone(),
             playbook: begun.playbook.clone(),
@@ -220,20 +211,9 @@ impl FullReport {
             away_regions: Vec::new(),
             missed: by_region(&went_offline, begun),
             job: None,
-        };
-        Ok(Self { report, midway: replayed.run.midway(), went_offline })
-    }
-}
-
-impl Report {
-    /// Creates the report of a run from its journal, which shows no skipped nodes or missing regions.
-    pub fn new(
-        playbook: Playbook,
-        begun: &Begun,
-        records: &[Record],
-        is_running: bool,
-    ) -> Result<Self, JournalError> {
-        FullReport::new(playbook, begun, records, is_running).map(|full| full.report)
+            midway: replayed.run.midway(),
+            went_offline,
+        })
     }
 
     /// Adds the nodes and regions without which the run started.

@@ -8,7 +8,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::reversal::is_already_reversed;
-use super::{Call, CallError, Gathered, INVALID_REPLY, Progress, Recipients, patience_for};
+use super::{Call, CallError, INVALID_REPLY, Progress, Recipients, patience_for};
 use crate::client::{Exchange, Next, Targets, deadline};
 use crate::discovery::Continue;
 use crate::job::{NodeResult, State};
@@ -33,10 +33,6 @@ pub(super) struct Run<'a, 'c> {
     /// The time at which the first batch was published.
     started: Option<Instant>,
     pub(super) results: Results,
-    /// The origin of each reply.
-    origins: Vec<ReplyOrigin>,
-    /// The asked nodes that have not replied, among those that share their name. The statistics count names.
-    namesakes: BTreeSet<(String, ReplyOrigin)>,
     pub(super) recipients: Recipients,
     /// The names in the current batch from which a reply is missing, unless all recipients are awaited.
     silent: BTreeSet<String>,
@@ -58,12 +54,7 @@ impl<'a, 'c> Run<'a, 'c> {
             Some(nodes) => Stats::new(id, nodes.iter().map(Identity::as_str)),
             None => Stats::for_service(id),
         };
-        let results = Results {
-            agent: agent.to_string(),
-            action: call.action.to_owned(),
-            replies: Vec::new(),
-            stats,
-        };
+        let results = Results::new(agent.to_string(), call.action.to_owned(), stats);
         let message = body.to_string().into_bytes();
         Ok(Self {
             exchange,
@@ -74,8 +65,6 @@ impl<'a, 'c> Run<'a, 'c> {
             ttl,
             started: None,
             results,
-            origins: Vec::new(),
-            namesakes: BTreeSet::new(),
             recipients: Recipients::Awaited,
             silent: BTreeSet::new(),
             survey: None,
@@ -190,16 +179,18 @@ impl<'a, 'c> Run<'a, 'c> {
         progress: &mut dyn FnMut(Progress<'_>),
     ) -> Result<Continue, CallError> {
         let until = deadline(Instant::now(), self.call.timeout);
-        let earlier_namesakes = self.namesakes.len();
+        let earlier_namesakes = self.results.silent_namesakes.len();
         if let Targets::Nodes(nodes) = group {
             let regions = &self.exchange.lend_client().0.regions;
             for node in nodes {
                 let origins = regions.namesakes(node.as_str());
-                self.namesakes.extend(origins.map(|origin| (node.to_string(), origin.clone())));
+                self.results
+                    .silent_namesakes
+                    .extend(origins.map(|origin| (node.to_string(), origin.clone())));
             }
         }
         while !self.results.stats.is_complete(&mut group)
-            || self.namesakes.len() > earlier_namesakes
+            || self.results.silent_namesakes.len() > earlier_namesakes
         {
             let next = match &mut watch {
                 Some(watch) => {
@@ -238,7 +229,7 @@ impl<'a, 'c> Run<'a, 'c> {
         origin: ReplyOrigin,
         progress: &mut dyn FnMut(Progress<'_>),
     ) {
-        let Results { stats, replies, .. } = &mut self.results;
+        let Results { stats, replies, origins, silent_namesakes, .. } = &mut self.results;
         if replies.len() >= stats.discovered.saturating_add(SURPLUS_MAX) {
             let trouble = format!("ignored a reply from {}: too many replies", reply.sender);
             return progress(Progress::Trouble(&trouble));
@@ -257,29 +248,27 @@ impl<'a, 'c> Run<'a, 'c> {
         };
         self.exchange.note_reply(&reply.sender, result);
         stats.count(&reply);
-        if !self.namesakes.is_empty() {
-            self.namesakes.remove(&(reply.sender.clone(), origin.clone()));
+        if !silent_namesakes.is_empty() {
+            silent_namesakes.remove(&(reply.sender.clone(), origin.clone()));
         }
         let first_origin = (reply.sender.clone(), ReplyOrigin::Own);
-        if self.namesakes.range(first_origin..).next().is_none_or(|(name, _)| *name != reply.sender)
+        if silent_namesakes
+            .range(first_origin..)
+            .next()
+            .is_none_or(|(name, _)| *name != reply.sender)
         {
             self.silent.remove(&reply.sender);
         }
         replies.push(reply);
-        self.origins.push(origin);
+        origins.push(origin);
         progress(Progress::Answer(stats));
     }
 
-    pub(super) async fn finish(mut self) -> Gathered {
+    pub(super) async fn finish(mut self) -> Results {
         let elapsed = self.started.map(|started| started.elapsed());
         self.results.stats.request_time = elapsed.unwrap_or_default();
         // The connection may have closed already.
         self.exchange.close().await.ok();
-        Gathered {
-            results: self.results,
-            origins: self.origins,
-            silent_namesakes: self.namesakes,
-            is_followed: false,
-        }
+        self.results
     }
 }

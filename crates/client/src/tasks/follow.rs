@@ -62,7 +62,7 @@ pub(crate) async fn look_at(
             progress(Event::Trouble(trouble));
         }
     };
-    let replies = call_on(recipients, client, &request, &mut trouble).await?.results.replies;
+    let replies = call_on(recipients, client, &request, &mut trouble).await?.replies;
     let replies: BTreeMap<_, _> =
         replies.iter().map(|reply| (reply.sender.as_str(), reply)).collect();
     let mut outcomes = BTreeMap::new();

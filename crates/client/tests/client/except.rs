@@ -14,7 +14,7 @@ async fn run_except(line: &str, list: &str) -> (Ended, String) {
     let mut client = client(config(), broker.connect("alice"), &CancellationToken::new()).await;
     client.config.origin = "/dev/null".into();
     let mut environment = Environment::default();
-    environment.except = vec!["-".into()];
+    environment.options.except = vec!["-".into()];
     client.keep_jobs(&environment);
     let ended = run_with(&mut client, line, list).await;
     let log = log.lock().unwrap();

@@ -77,7 +77,9 @@ fn results(request: &Transport, reply: &Transport) -> (Results, antiphon_client:
     let mut stats = Stats::new(request.head.id.to_string(), ["n1.example.net"].into_iter());
     stats.count(&reply);
     let described = find(&agent, &[]).unwrap().action(&action).unwrap().clone();
-    (Results { agent, action, replies: vec![reply], stats }, described)
+    let mut results = Results::new(agent, action, stats);
+    results.replies.push(reply);
+    (results, described)
 }
 
 pub(crate) fn compare(file: &str, rendered: &str) {

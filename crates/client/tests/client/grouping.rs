@@ -1,7 +1,7 @@
 //! `--group` and `--show-if`, and what a terminal shows without them.
 
-use antiphon_client::{Client, Environment, Options, add_options, one_line};
-use clap::{CommandFactory as _, FromArgMatches as _};
+use antiphon_client::{Client, Environment, one_line};
+use clap::Parser as _;
 use serde_json::{Value, json};
 
 use crate::nodes::{among, failing, silent};
@@ -34,14 +34,12 @@ const FLEET: [(&str, Script); 6] = [
     ("mute.far.us", silent),
 ];
 
-/// Runs a command line with the options that the program adds.
+/// Runs a command line with its options for discovery and jobs.
 pub(crate) async fn run_in(client: &mut Client, line: &str, environment: Environment) -> Ended {
-    let parser = Command::command().mut_subcommands(add_options);
-    let matches = parser.try_get_matches_from(line.split_whitespace()).unwrap();
-    let environment = environment.with_options(Options::read(&matches));
+    let command = Command::of(line);
+    let environment = environment.with_options(command.options());
     client.use_options(&environment);
     client.keep_jobs(&environment);
-    let command = Command::from_arg_matches(&matches).unwrap();
     let ended = run_command(client, command, "", &environment).await;
     client.use_options(&Environment::default());
     ended
@@ -137,9 +135,7 @@ async fn mistakes_are_refused_before_anything_is_sent() {
         assert!(error.contains(expected), "{line}: {error}");
     }
     for options in ["--group --senders", "--group-by a --reply-to x", "--show-if a= --reply-to x"] {
-        let parser = Command::command().mut_subcommands(add_options);
-        let error =
-            parser.try_get_matches_from(format!("req a b {options}").split(' ')).unwrap_err();
+        let error = Command::try_parse_from(format!("req a b {options}").split(' ')).unwrap_err();
         assert_eq!(error.kind(), clap::error::ErrorKind::ArgumentConflict, "{options}");
     }
     assert!(log.lock().unwrap().is_empty());

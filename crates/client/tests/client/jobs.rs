@@ -39,10 +39,9 @@ use std::time::Duration;
 
 use antiphon_broker::MemoryBroker;
 use antiphon_client::config::Profile;
-use antiphon_client::{Client, Environment, Options, add_options, one_line};
+use antiphon_client::{Client, Environment, one_line};
 use antiphon_reach::Absence;
 use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind, RegionReport, Unasked};
-use clap::CommandFactory as _;
 use regex::{Captures, Regex};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -232,14 +231,14 @@ impl Site {
         let variables = [("HOME", home), ("USER", "root"), ("SUDO_USER", "alice")];
         let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
         let mut environment = Environment::new(variables, self.home.path().to_owned());
-        environment.except = except.iter().map(Into::into).collect();
+        environment.options.except = except.iter().map(Into::into).collect();
         environment
     }
 
     fn environment_from_job(&self, name: &str) -> Environment {
-        let parser = Command::command().mut_subcommands(add_options);
-        let matches = parser.try_get_matches_from(["req", "a", "b", "--from-job", name]).unwrap();
-        self.environment(&[]).with_options(Options::read(&matches))
+        let mut environment = self.environment(&[]);
+        environment.options.from_job = Some(name.to_owned());
+        environment
     }
 
     async fn client(&self, except: &[&str]) -> Client {
@@ -250,31 +249,23 @@ impl Site {
         let mut client =
             client(profile, self.broker.connect("alice"), &CancellationToken::new()).await;
         client.config.origin = self.write("client.conf", "").into();
-        client.allow_missing_regions(&environment.allow_missing_regions);
+        client.use_options(environment);
         client.keep_jobs(environment);
         client
     }
 
-    /// Runs a command line. It may have the options that the program passes in the environment.
+    /// Runs a command line, with `--except` for each of these files.
     async fn run(&self, line: &str, except: &[&str]) -> Ended {
-        let mut words: Vec<_> = line.split_whitespace().collect();
-        let mut take = |option: &str| {
-            let index = words.iter().position(|word| *word == option)?;
-            words.drain(index..index + 2).next_back().map(str::to_owned)
-        };
-        let mut environment = take("--from-job")
-            .map_or_else(|| self.environment(&[]), |name| self.environment_from_job(&name));
-        environment.except = except.iter().map(Into::into).collect();
-        environment.job = take("--job");
-        environment.stop_at = take("--stop-at");
-        environment.job_expires =
-            take("--expires").map(|it| humantime::parse_duration(&it).unwrap());
-        environment.allow_missing_regions.extend(take("--allow-missing-regions"));
+        // The command line refuses this value, with which a test need not wait for its job to expire.
+        const AT_ONCE: &str = "--expires 0s";
+        let expires = line.contains(AT_ONCE).then_some(Duration::ZERO);
+        let line = &line.replace(AT_ONCE, "");
+        let mut options = Command::of(line).options();
+        options.expires = expires.or(options.expires);
+        options.except.extend(except.iter().map(Into::into));
+        let environment = self.environment(&[]).with_options(options);
         let mut client = self.client_with(config().into(), &environment).await;
-        if words.extract_if(.., |word| *word == "--strict").count() > 0 {
-            client.require_known_nodes();
-        }
-        run_in(&mut client, &words.join(" "), "", &environment).await
+        run_in(&mut client, line, "", &environment).await
     }
 
     async fn jobs(&self, arguments: &str) -> Ended {

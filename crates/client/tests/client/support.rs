@@ -15,7 +15,7 @@ use antiphon_client::cli::{
 };
 use antiphon_client::config::{Config, Profile, Security};
 use antiphon_client::render::Style;
-use antiphon_client::{Client, Connection, Console, Environment, Signer};
+use antiphon_client::{Client, Connection, Console, Environment, Options, Signer};
 use antiphon_identity::v1::{CallerLists, SecureRequest, Verifier};
 use antiphon_identity::{TrustBundle, UnixTime};
 use antiphon_wire::{
@@ -134,6 +134,24 @@ pub(crate) enum Command {
     Playbook(PlaybookCommand),
 }
 
+impl Command {
+    pub(crate) fn of(line: &str) -> Self {
+        Self::try_parse_from(line.split_whitespace()).unwrap()
+    }
+
+    pub(crate) fn options(&self) -> Options {
+        match self {
+            Self::Ping(ping) => ping.options(),
+            Self::Find(find) => find.options(),
+            Self::Req(req) => req.options(),
+            Self::Facts(facts) => facts.options(),
+            Self::Jobs(_) => Options::default(),
+            Self::Tasks(tasks) => tasks.options(),
+            Self::Playbook(playbook) => playbook.options(),
+        }
+    }
+}
+
 /// The result of a command, and its output.
 #[derive(Debug)]
 pub(crate) struct Ended {
@@ -167,8 +185,7 @@ pub(crate) async fn run_in(
     input: &str,
     environment: &Environment,
 ) -> Ended {
-    let command = Command::try_parse_from(line.split_whitespace()).unwrap();
-    run_command(client, command, input, environment).await
+    run_command(client, Command::of(line), input, environment).await
 }
 
 /// Runs a parsed command line, as at a terminal if the environment has `TERM`.

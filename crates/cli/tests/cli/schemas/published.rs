@@ -55,7 +55,7 @@ fn all() -> Vec<Published> {
         printed::<simulation::document::Document<'_>>(&["sim run"]),
         printed::<simulation::swarm::Document<'_>>(&["sim swarm"]),
         printed::<antiphon_lab::cli::Status>(&["lab status"]),
-        printed::<playbook::FullReport>(&[
+        printed::<playbook::Report>(&[
             "playbook run",
             "playbook resume",
             "playbook undo",

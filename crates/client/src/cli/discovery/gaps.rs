@@ -34,7 +34,7 @@ impl DiscoveryMethod {
         else {
             return Ok(());
         };
-        let Some(name) = &settings.name else { return Ok(()) };
+        let Some(name) = &settings.options().job else { return Ok(()) };
         let gaps = list.find(wanted).await?.gaps;
         let mut shortfall = Shortfall::default();
         shortfall.add_regions(Shortfall::refused(gaps.clone(), &client.allow_missing_regions));

@@ -60,8 +60,8 @@ impl FirstJob {
         session: &mut Session<'_>,
     ) -> Result<Option<Self>, CommandError> {
         let Some(settings) = &session.client.job_settings.clone() else { return Ok(None) };
-        let Some(name) = &settings.from_job else { return Ok(None) };
-        if settings.name.as_ref() == Some(name) {
+        let Some(name) = &settings.options().from_job else { return Ok(None) };
+        if settings.options().job.as_ref() == Some(name) {
             return Err(refusal(format!("{JOB} has the same name; the second job needs its own")));
         }
         let name: JobName = name.parse()?;

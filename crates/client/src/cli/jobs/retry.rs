@@ -15,7 +15,7 @@ use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::{Folder, Job, JobName, State, now_ms};
 
-/// The options of `antiphon jobs retry` that select nodes by their state.
+/// Options of `antiphon jobs retry`.
 #[derive(Clone, Debug, Default, Args)]
 pub struct RetryArgs {
     /// The job, and the output options.
@@ -27,31 +27,22 @@ pub struct RetryArgs {
     /// The silent nodes and those with a running task; they may have run the action already
     #[arg(long)]
     pub silent: bool,
-}
-
-/// Options of `antiphon jobs retry`.
-#[derive(Clone, Debug, Default, Args)]
-pub struct RetryNodesArgs {
-    /// The job, and the states of its nodes.
-    #[command(flatten)]
-    pub retry: RetryArgs,
     /// The nodes that repeat the action; they must have been sent the request before, and must not be done
     #[arg(value_name = "NODE", conflicts_with_all = ["failed", "silent"])]
     pub nodes: Vec<String>,
 }
 
 impl RetryArgs {
-    /// Retries the nodes with these names, or else those in the chosen states.
+    /// Retries the nodes that are named, or else those in the chosen states.
     pub(super) fn retry(
         &self,
-        names: &[String],
         folder: &Folder,
         console: &mut Console,
         environment: &Environment,
     ) -> Result<(), CommandError> {
         let name: JobName = self.job.name.parse()?;
         let mut job = open(folder, &name, environment)?;
-        let (nodes, option) = if names.is_empty() {
+        let (nodes, option) = if self.nodes.is_empty() {
             (self.by_state(&job), "--silent")
         } else {
             let refusal = |node: &Identity| {
@@ -64,7 +55,7 @@ impl RetryArgs {
                     (!was_sent).then_some("has not been sent the request yet")
                 }
             };
-            (named_nodes(names, &job, "jobs retry", refusal)?, "jobs retry")
+            (named_nodes(&self.nodes, &job, "jobs retry", refusal)?, "jobs retry")
         };
         if !nodes.is_empty() {
             check_may_reopen(&mut job, &name, folder)?;
@@ -75,7 +66,7 @@ impl RetryArgs {
         }
         let was_held = job.progress().hold.is_some();
         job.retry(nodes.clone())?;
-        if names.is_empty() {
+        if self.nodes.is_empty() {
             job.end_hold()?;
         }
         report_successor(&job, &name, folder, console);

@@ -13,10 +13,11 @@ use super::facts::add_facts;
 use super::finish::{self, Ended};
 use super::nodes::{Found, SearchContext, find_nodes};
 use super::plan::{outline, warn_of_missing_facts};
-use super::resume::full_report;
+use super::resume::report;
 use super::screen::Screen;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
 use crate::cli::job::OpenJob;
+use crate::cli::options::RunJobArgs;
 use crate::cli::piped::refuse_list;
 use crate::cli::region::LOCAL;
 use crate::cli::session::Session;
@@ -54,6 +55,8 @@ pub struct RunPlaybookArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
+    #[command(flatten)]
+    pub(super) job: RunJobArgs,
 }
 
 /// A playbook with its inputs, checked as far as possible without a broker.
@@ -361,24 +364,18 @@ impl Running {
         let has_disabled_nodes = driver.run().has_passed_over_disabled_nodes();
         drop(driver);
         let outcome = driven.map_err(failed)?;
-        let mut full = full_report(&folder, &begun, &playbook)?;
-        finish::add_results(
-            &mut job,
-            &playbook,
-            &mut full.report,
-            &folder.store(),
-            session.console,
-        );
-        finish::wait_for(&full.went_offline, &mut job, &begun)?;
+        let mut report = report(&folder, &begun, &playbook)?;
+        finish::add_results(&mut job, &playbook, &mut report, &folder.store(), session.console);
+        finish::wait_for(&report.went_offline, &mut job, &begun)?;
         let result =
-            super::show::conclude(&full, &folder, &outcome, screen.format(), session.console);
+            super::show::conclude(&report, &folder, &outcome, screen.format(), session.console);
         // These nodes have not stopped the rollout, but they still lack the change.
         let result =
             result.map(|verdict| if has_disabled_nodes { Verdict::Partial } else { verdict });
         let mut omitted = folder.omitted()?;
         omitted.can_be_finished |=
-            finish::is_repeatable(&playbook) && !full.went_offline.is_empty();
-        let ended = Ended { report: &full.report, omitted, result };
+            finish::is_repeatable(&playbook) && !report.went_offline.is_empty();
+        let ended = Ended { report: &report, omitted, result };
         finish::conclude(job, ended, session)
     }
 }

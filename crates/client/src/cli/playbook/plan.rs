@@ -18,6 +18,7 @@ use super::begin::{Prepared, find, own_region};
 use super::error::located;
 use super::nodes::{Found, SearchContext};
 use super::{FileArgs, PlaybookError, TasksFromArgs, finish, pairs, read, wrong};
+use crate::cli::options::TargetArgs;
 use crate::cli::session::Session;
 use crate::cli::{ConnectArgs, FormatArgs, Verdict, client, end};
 use crate::console::Console;
@@ -67,6 +68,8 @@ pub struct PlanArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
+    #[command(flatten)]
+    pub(super) targets: TargetArgs,
 }
 
 /// The requests that a playbook would send, and the nodes that would get them.

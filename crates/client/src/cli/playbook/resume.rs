@@ -12,8 +12,7 @@ use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::Job;
 use crate::playbook::{
-    Begun, Decision, Event, Folder, FullReport, Playbook, Report, State, Store, StoreError, Way,
-    find_inputs,
+    Begun, Decision, Event, Folder, Playbook, Report, State, Store, StoreError, Way, find_inputs,
 };
 
 /// Options of `antiphon playbook resume`.
@@ -203,19 +202,11 @@ pub(super) fn report(
     begun: &Begun,
     playbook: &Playbook,
 ) -> Result<Report, PlaybookError> {
-    full_report(folder, begun, playbook).map(|full| full.report)
-}
-
-pub(super) fn full_report(
-    folder: &Folder,
-    begun: &Begun,
-    playbook: &Playbook,
-) -> Result<FullReport, PlaybookError> {
     let is_running = folder.is_running();
     let records = folder.records()?;
-    let full = FullReport::new(playbook.clone(), begun, &records, is_running)
+    let report = Report::new(playbook.clone(), begun, &records, is_running)
         .map_err(|source| StoreError::Journal { run: folder.id.clone(), source })?;
-    Ok(FullReport { report: full.report.with_omitted(folder.omitted()?), ..full })
+    Ok(report.with_omitted(folder.omitted()?))
 }
 
 /// Returns all inputs: the stored ones, and the secret ones, which must be supplied again.

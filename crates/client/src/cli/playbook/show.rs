@@ -12,16 +12,16 @@ use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::resume::{full_report, report, stored_playbook};
+use super::resume::{report, stored_playbook};
 use super::screen::clock;
 use super::{PlaybookError, Verdict};
+use crate::cli::options::UnusedLabArgs;
 use crate::cli::{CommandError, FormatArgs};
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::last_lines::LastLines;
 use crate::playbook::{
-    Folder, FullReport, Outcome, Report, State, Store, Verdict as Ended, full_page, some_nodes,
-    unfinished_nodes,
+    Folder, Outcome, Report, State, Store, Verdict as Ended, page, some_nodes, unfinished_nodes,
 };
 
 /// The maximum number of failed nodes to name in a summary. `-o json` contains all.
@@ -33,6 +33,8 @@ pub struct ListRunsArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
+    #[command(flatten)]
+    _lab: UnusedLabArgs,
 }
 
 /// Options of `antiphon playbook show`.
@@ -46,6 +48,8 @@ pub struct ShowRunArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
+    #[command(flatten)]
+    _lab: UnusedLabArgs,
 }
 
 /// The runs of this user on this machine, the latest first.
@@ -124,34 +128,33 @@ impl ShowRunArgs {
     ) -> Result<Verdict, PlaybookError> {
         let (folder, begun) = Store::of(environment)?.find(self.run.as_deref())?;
         let playbook = stored_playbook(&folder)?;
-        let full = full_report(&folder, &begun, &playbook)?;
+        let report = report(&folder, &begun, &playbook)?;
         if let Some(path) = &self.html {
-            let written = std::fs::write(path, full_page(&full.report, &full.midway));
+            let written = std::fs::write(path, page(&report));
             written.map_err(CommandError::Output)?;
             console.say(&format!("written to {}", path.display()));
             return Ok(Verdict::Good);
         }
         match self.format.is_document() {
-            true => console.print(&self.format.write(&full, 2))?,
-            false => console.print(&crate::text::clean(&text(&full)))?,
+            true => console.print(&self.format.write(&report, 2))?,
+            false => console.print(&crate::text::clean(&text(&report)))?,
         }
         Ok(Verdict::Good)
     }
 }
 
 /// Returns the events of a run, and its summary.
-fn text(full: &FullReport) -> String {
+fn text(report: &Report) -> String {
     let mut text = String::new();
-    for told in &full.report.events {
+    for told in &report.events {
         let at = clock(Duration::from_millis(told.at_ms));
         writeln!(text, "{at:>8}  {}", told.text).ok();
     }
-    summary(&mut text, full);
+    summary(&mut text, report);
     text
 }
 
-fn summary(text: &mut String, full: &FullReport) {
-    let report = &full.report;
+fn summary(text: &mut String, report: &Report) {
     let run = &report.run;
     let nodes: usize = report.regions.values().sum();
     let took = clock(Duration::from_millis(report.took_ms));
@@ -172,13 +175,13 @@ fn summary(text: &mut String, full: &FullReport) {
     if report.unknown.len() > NAMED {
         writeln!(text, "    and {} more", report.unknown.len() - NAMED).ok();
     }
-    let skipped = report.skipped.iter().filter(|node| !full.went_offline.contains(*node));
+    let skipped = report.skipped.iter().filter(|node| !report.went_offline.contains(*node));
     let skipped = some_nodes(skipped.map(|node| &**node), NAMED);
     if !skipped.is_empty() {
         writeln!(text, "  skipped, no reply at the start: {skipped}").ok();
     }
-    if !full.went_offline.is_empty() {
-        let nodes = some_nodes(full.went_offline.iter().map(|node| &**node), NAMED);
+    if !report.went_offline.is_empty() {
+        let nodes = some_nodes(report.went_offline.iter().map(|node| &**node), NAMED);
         writeln!(text, "  missed, offline before their first step: {nodes}").ok();
     }
     if let Some(line) = crate::away_line(report.away_regions.iter().map(|site| &site.region)) {
@@ -187,7 +190,7 @@ fn summary(text: &mut String, full: &FullReport) {
     for missing in &report.missing_regions {
         writeln!(text, "  {}", missing.sentence()).ok();
     }
-    midway(text, full);
+    midway(text, report);
     for left in &report.left {
         let nodes = some_nodes(left.nodes.iter().map(|node| &**node), NAMED);
         writeln!(text, "  not undone: {} on {nodes}: {}", left.step, left.why).ok();
@@ -224,7 +227,8 @@ fn summary(text: &mut String, full: &FullReport) {
 }
 
 /// Names the nodes that a run has left in the middle of its steps, for example drained.
-fn midway(text: &mut String, FullReport { report, midway, .. }: &FullReport) {
+fn midway(text: &mut String, report: &Report) {
+    let midway = &report.midway;
     let healthy = match report.state {
         // A good run has only failed ones, which the summary has named.
         State::Good | State::Running => return,
@@ -277,22 +281,22 @@ fn lack_of_effect(report: &Report) -> Option<&'static str> {
 
 /// Stores and prints the report of a run, and returns the verdict.
 pub(super) fn conclude(
-    full: &FullReport,
+    report: &Report,
     folder: &Folder,
     outcome: &Outcome,
     format: FormatArgs,
     console: &mut Console,
 ) -> Result<Verdict, PlaybookError> {
-    folder.write_report(&json(full, 2))?;
+    folder.write_report(&json(report, 2))?;
     if format.is_document() {
-        console.print(&format.write(full, 2))?;
+        console.print(&format.write(report, 2))?;
     } else {
         let mut text = String::new();
-        summary(&mut text, full);
+        summary(&mut text, report);
         console.print(&crate::text::clean(&text))?;
     }
     Ok(match outcome.verdict {
-        Ended::Good if full.report.skipped.is_empty() => Verdict::Good,
+        Ended::Good if report.skipped.is_empty() => Verdict::Good,
         Ended::Good | Ended::Failed => Verdict::Partial,
         Ended::Nobody => Verdict::Nobody,
     })

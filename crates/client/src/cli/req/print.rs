@@ -19,7 +19,6 @@ use crate::regions::ReplyOrigin;
 use crate::render::{self, Additions, Show};
 use crate::results::{Results, RpcReply};
 use crate::rollout::RESULT;
-use crate::rpc::Gathered;
 use crate::show_if::{self, Match};
 use crate::text::some_nodes;
 
@@ -30,7 +29,7 @@ const NAMED: usize = 100;
 pub(super) struct Report<'a> {
     pub(super) action: &'a Action,
     pub(super) view: &'a View,
-    pub(super) gathered: &'a Gathered,
+    pub(super) results: &'a Results,
     pub(super) found: &'a Found,
     /// The listed nodes that were not asked, because they have not answered a ping.
     pub(super) absent: &'a [Identity],
@@ -40,33 +39,33 @@ impl ReqArgs {
     /// Prints the replies. Returns the verdict on all nodes, whichever of them are shown.
     pub(super) async fn print(
         &self,
-        Report { action, view, gathered, found, absent }: Report<'_>,
+        Report { action, view, results, found, absent }: Report<'_>,
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
-        let fleet = Fleet { replies: Replies::Action(gathered), found, absent };
+        let fleet = Fleet { replies: Replies::Action(results), found, absent };
         mention_failures(&fleet, session);
-        let mut verdict = verdict(gathered, session.console);
-        let shown = self.select(view, gathered, &mut verdict, session.console);
-        let results = &shown.results;
+        let mut verdict = verdict(results, session.console);
+        let shown = self.select(view, results, &mut verdict, session.console);
+        let shown = &*shown;
         let style = session.console.style;
         if view.is_grouped {
             view.print_table(&fleet, session).await?;
             let footer = if self.verbose { render::verbose_footer } else { render::finished_line };
-            session.console.print(&footer(&results.stats, style))?;
+            session.console.print(&footer(&shown.stats, style))?;
         } else if self.senders {
             // With `--wait`, the list has only the nodes that are done, unless an option selects others.
-            let unless_given = if gathered.is_followed && view.conditions.is_empty() {
+            let unless_given = if results.is_followed && view.conditions.is_empty() {
                 Show::Ok
             } else {
                 Show::All
             };
             let show = if self.display.is_some() { self.show() } else { unless_given };
-            let names = render::senders(results, action, show);
+            let names = render::senders(shown, action, show);
             let (names, with_names) = plain_names(names.lines(), verdict, session.console);
             verdict = with_names;
             session.console.print(&names)?;
-            if self.display.is_none() && !gathered.is_followed {
-                warn_of_failed_senders(results, action, session.console);
+            if self.display.is_none() && !results.is_followed {
+                warn_of_failed_senders(shown, action, session.console);
             }
         } else if self.format.is_document() {
             let configured = session.client.own_region.clone();
@@ -82,21 +81,21 @@ impl ReqArgs {
                 show_if: view.conditions.iter().map(|condition| condition.typed.as_str()).collect(),
                 context: found.context(session.client),
             };
-            let document = render::results_document(results, action, additions);
+            let document = render::results_document(shown, action, additions);
             session.console.print(&self.format.write(&document, 3))?;
         } else {
             let is_selected = !view.conditions.is_empty() && self.display.is_none();
             let show = if is_selected { Show::All } else { self.show() };
-            let blocks = if gathered.is_followed { render::result_blocks } else { render::replies };
-            let mut text = blocks(results, action, show, self.verbose, session.layout());
+            let blocks = if results.is_followed { render::result_blocks } else { render::replies };
+            let mut text = blocks(shown, action, show, self.verbose, session.layout());
             if self.is_brief(session.client) {
-                text.push_str(&render::brief_summaries(results, action, session.layout()));
-                text.push_str(&render::footer(&results.stats, style));
+                text.push_str(&render::brief_summaries(shown, action, session.layout()));
+                text.push_str(&render::footer(&shown.stats, style));
             } else {
-                text.push_str(&render::summaries(results, action, session.layout()));
+                text.push_str(&render::summaries(shown, action, session.layout()));
                 text.push('\n');
                 let footer = if self.verbose { render::verbose_footer } else { render::footer };
-                text.push_str(&footer(&results.stats, style));
+                text.push_str(&footer(&shown.stats, style));
                 text.push_str(&found.reach.shortfall.missing().footer());
             }
             view.print_blocks(&text, &fleet, session).await?;
@@ -109,18 +108,18 @@ impl ReqArgs {
     fn select<'a>(
         &self,
         view: &View,
-        gathered: &'a Gathered,
+        results: &'a Results,
         verdict: &mut Verdict,
         console: &mut Console,
-    ) -> Cow<'a, Gathered> {
+    ) -> Cow<'a, Results> {
         if view.conditions.is_empty() {
-            return Cow::Borrowed(gathered);
+            return Cow::Borrowed(results);
         }
         let mut not_numbers = BTreeMap::<_, BTreeSet<_>>::new();
         // Only a condition on the result itself passes on nodes that are not done.
         let may_select_failures =
-            gathered.is_followed && show_if::tests_output(&view.conditions, RESULT);
-        let selected = gathered.select(|reply| {
+            results.is_followed && show_if::tests_output(&view.conditions, RESULT);
+        let selected = results.select(|reply| {
             if !reply.status.is_ok() && !may_select_failures {
                 console.warn(&format!("{} failed: {}", reply.sender, reply.reason()));
                 return false;
@@ -146,24 +145,22 @@ impl ReqArgs {
             // Otherwise a script would take an empty selection for the answer that no node matches.
             *verdict = Verdict::Partial;
         }
-        warn_of_namesakes(gathered, &selected, console);
-        note_versions(view, gathered, console);
+        warn_of_namesakes(results, &selected, console);
+        note_versions(view, results, console);
         let has_list =
             |typed: &str| typed.split_once(',').is_some_and(|(_, rest)| rest.contains('='));
-        if selected.results.replies.is_empty()
-            && view.conditions.iter().any(|it| has_list(&it.typed))
-        {
+        if selected.replies.is_empty() && view.conditions.iter().any(|it| has_list(&it.typed)) {
             console.warn("--show-if takes a comma as part of the value; to give several conditions, repeat the option");
         }
-        let stats = &gathered.results.stats;
+        let stats = &results.stats;
         if self.is_terse() && !stats.no_responses.is_empty() {
             let silent = some_nodes(stats.no_responses.iter().map(String::as_str), NAMED);
             console.warn(&format!("no reply from {silent}"));
         }
         if !self.is_terse() || console.progress {
-            let count = selected.results.replies.len();
+            let count = selected.replies.len();
             let all = if may_select_failures {
-                human::count(gathered.results.replies.len() as u64, "result")
+                human::count(results.replies.len() as u64, "result")
             } else {
                 format!("{} successful replies", stats.ok)
             };
@@ -185,11 +182,11 @@ fn warn_of_failed_senders(results: &Results, action: &Action, console: &mut Cons
 
 /// Points out a value that `--show-if` has read as a decimal number, although it may be a version. Prints
 /// nothing without a terminal, because it may as well be a load average that a cron job checks.
-fn note_versions(view: &View, gathered: &Gathered, console: &mut Console) {
+fn note_versions(view: &View, results: &Results, console: &mut Console) {
     if !console.progress {
         return;
     }
-    let mut replies = gathered.results.replies.iter().filter(|reply| reply.status.is_ok());
+    let mut replies = results.replies.iter().filter(|reply| reply.status.is_ok());
     let ambiguity = replies.find_map(|reply| show_if::ambiguity(&view.conditions, &reply.data));
     if let Some((condition, value)) = ambiguity {
         console.say(&format!(
@@ -200,13 +197,16 @@ fn note_versions(view: &View, gathered: &Gathered, console: &mut Console) {
 }
 
 /// Warns of selected nodes whose name a node of another region has too, if that one is not selected.
-fn warn_of_namesakes(all: &Gathered, selected: &Gathered, console: &mut Console) {
-    let repeated = &all.results.stats.unexpected;
+fn warn_of_namesakes(all: &Results, selected: &Results, console: &mut Console) {
+    let repeated = &all.stats.unexpected;
     let repeated = |(reply, _): &(&RpcReply, &ReplyOrigin)| repeated.contains_key(&reply.sender);
-    let chosen = selected.replies().filter(repeated).map(|(reply, origin)| (&reply.sender, origin));
+    let chosen = selected
+        .replies_with_origins()
+        .filter(repeated)
+        .map(|(reply, origin)| (&reply.sender, origin));
     let chosen: BTreeSet<_> = chosen.collect();
     let names: BTreeSet<_> = chosen.iter().map(|(name, _)| *name).collect();
-    let others = all.replies().filter(|(reply, origin)| {
+    let others = all.replies_with_origins().filter(|(reply, origin)| {
         names.contains(&reply.sender) && !chosen.contains(&(&reply.sender, *origin))
     });
     let shared: BTreeSet<_> = others.map(|(reply, _)| reply.sender.as_str()).collect();

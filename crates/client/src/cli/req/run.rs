@@ -22,11 +22,10 @@ use crate::ddl::{Action, AgentDdl, changes_nothing, find};
 use crate::discovery::Wanted;
 use crate::job::{Acting, Inputs, Job, Reason, State, Work};
 use crate::limit::Limit;
-use crate::options::Options;
 use crate::reach::{Audience, Guess};
 use crate::results::{Results, Stats};
 use crate::rollout::{RunLimits, followed_work};
-use crate::rpc::{Call, Gathered, Recipients, send_only};
+use crate::rpc::{Call, Recipients, send_only};
 
 /// The agent whose requests are not stored as jobs, unless they have a name.
 const UNSTORED_AGENT: &str = "rpcutil";
@@ -107,12 +106,12 @@ impl CommandSpecificSteps for RequestSteps<'_> {
 }
 
 impl ReqArgs {
-    pub(super) fn plan(&self, config: &Config, options: &Options) -> Result<Plan, CommandError> {
+    pub(super) fn plan(&self, config: &Config) -> Result<Plan, CommandError> {
         self.connect.check_region()?;
         self.filter.check_for_action()?;
         let ddl = find(&self.agent, &config.libraries)?;
         let mut action = ddl.action(&self.action)?.clone();
-        let wait = Wait::of(self, options)?;
+        let wait = Wait::of(self)?;
         if let Some(wait) = wait {
             action = wait.work.with_result_outputs(action);
         }
@@ -120,7 +119,8 @@ impl ReqArgs {
         if ddl.metadata.service {
             self.discovery.check_service(&wanted)?;
         }
-        let view = View::of_action(options, self.format, &self.agent, &action)?;
+        let view =
+            View::of_action(&self.grouping, &self.show_if, self.format, &self.agent, &action)?;
         if let Some(wait) = wait {
             view.check_results(&wait.work.results())?;
         }
@@ -223,7 +223,7 @@ impl ReqArgs {
         let purpose = self.discovery.purpose(session.client, &plan.wanted);
         let request = absent::Request {
             purpose,
-            batches: self.batch.batches_of(found.nodes.len(), &session.client.options),
+            batches: self.batch.batches_of(found.nodes.len()),
             job,
             is_followed: plan.wait.is_some(),
             has_limit: plan.limit.is_some(),
@@ -250,21 +250,17 @@ impl ReqArgs {
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         if self.format.is_document() || plan.view.is_grouped {
-            let gathered = &self.no_replies();
+            let results = &self.no_replies();
             let report =
-                Report { action: &plan.action, view: &plan.view, gathered, found, absent: &[] };
+                Report { action: &plan.action, view: &plan.view, results, found, absent: &[] };
             self.print(report, session).await?;
         }
         Ok(Verdict::Good)
     }
 
-    pub(super) fn no_replies(&self) -> Gathered {
-        Gathered::new(Results {
-            agent: self.agent.clone(),
-            action: self.action.clone(),
-            replies: Vec::new(),
-            stats: Stats::new(String::new(), std::iter::empty()),
-        })
+    pub(super) fn no_replies(&self) -> Results {
+        let stats = Stats::new(String::new(), std::iter::empty());
+        Results::new(self.agent.clone(), self.action.clone(), stats)
     }
 
     /// Runs the action and prints the replies. The nodes in `absent` only count as having no reply.
@@ -296,16 +292,15 @@ impl ReqArgs {
             return Ok(Verdict::Good);
         }
         let bar = !self.no_progress && !self.is_terse();
-        let mut gathered = if is_service || !nodes.is_empty() {
+        let mut results = if is_service || !nodes.is_empty() {
             let recipients = self.recipients(found);
             call_with_bar_on(recipients, session.client, &request, bar, session.console).await?
         } else {
             self.no_replies()
         };
         if self.sort {
-            gathered.sort();
+            results.sort();
         }
-        let results = &mut gathered.results;
         results.stats.discover_time = found.duration;
         if !is_service {
             let silent = results.stats.no_responses.iter().map(String::as_str).collect();
@@ -315,9 +310,8 @@ impl ReqArgs {
         }
         results.stats.discovered += absent.len();
         results.stats.no_responses.extend(absent.iter().map(ToString::to_string));
-        let gathered = &gathered;
         self.print(
-            Report { action: &plan.action, view: &plan.view, gathered, found, absent },
+            Report { action: &plan.action, view: &plan.view, results: &results, found, absent },
             session,
         )
         .await

@@ -17,7 +17,6 @@ use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
 use crate::job::{Job, JobError, NodeResult, State};
 use crate::last_lines::LastLines;
-use crate::options::Options;
 use crate::puppet_run::FailureDetails;
 use crate::rollout::{
     Change, Driver, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, StopAt,
@@ -35,8 +34,8 @@ pub(super) struct Wait {
 
 impl Wait {
     /// Returns `None` without `--wait`.
-    pub(super) fn of(request: &ReqArgs, options: &Options) -> Result<Option<Self>, CommandError> {
-        if !options.wait {
+    pub(super) fn of(request: &ReqArgs) -> Result<Option<Self>, CommandError> {
+        if !request.wait {
             return Ok(None);
         }
         let ReqArgs { agent, action, .. } = request;
@@ -46,15 +45,15 @@ impl Wait {
             );
             return Err(CommandError::Option { option: WAIT, problem });
         };
-        if options.start_timeout.is_some() && !work.has_start_limit() {
+        if request.start_timeout.is_some() && !work.has_start_limit() {
             let problem =
                 "applies only to Puppet runs; for a command, use --run-timeout".to_owned();
             return Err(CommandError::Option { option: "--start-timeout", problem });
         }
         let default = RunLimits::default();
         let limits = RunLimits {
-            start: options.start_timeout.unwrap_or(default.start),
-            end: options.run_timeout.unwrap_or(default.end),
+            start: request.start_timeout.unwrap_or(default.start),
+            end: request.run_timeout.unwrap_or(default.end),
         };
         Ok(Some(Self { work, limits }))
     }

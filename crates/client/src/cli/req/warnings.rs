@@ -43,11 +43,10 @@ pub(super) fn before_request(request: &ReqArgs, libraries: &[PathBuf], console: 
 
 /// Notes at a terminal that `--stop-at` will not stop a shell command that fails, because `--wait` is missing.
 pub(super) fn before_sending(request: &ReqArgs, session: &mut Session<'_>) {
-    let has_stop_at = session.client.job_settings.as_ref().is_some_and(|job| job.stop_at.is_some());
     let work = followed_work(&request.agent, &request.action);
     if let Some(note) = work.and_then(|work| work.notes_without_wait().with_stop_at)
         && session.console.progress
-        && has_stop_at
+        && request.batch.stop_at.is_some()
     {
         session.note(note);
     }

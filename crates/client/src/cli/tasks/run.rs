@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 
 use super::super::discovery::DiscoveryMethod;
 use super::super::job::{ChosenNodes, CommandSpecificSteps, JobRunPlan};
-use super::super::options::seconds;
+use super::super::options::{GroupArgs, RunJobArgs, seconds};
 use super::super::{
     BatchArgs, CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
     job, prepare_action, public_result, region, with_client,
@@ -78,6 +78,10 @@ pub struct RunArgs {
     /// Do not show a progress bar
     #[arg(long = "np")]
     pub no_progress: bool,
+    #[command(flatten)]
+    pub(super) job: RunJobArgs,
+    #[command(flatten)]
+    grouping: GroupArgs,
 }
 
 /// A task run, checked as far as possible without a broker.
@@ -178,7 +182,7 @@ impl RunArgs {
     ) -> Result<Plan, CommandError> {
         self.connect.check_region()?;
         self.filter.check_for_action()?;
-        let view = View::of_task(&environment.options, self.format)?;
+        let view = View::of_task(&self.grouping, self.format)?;
         let mut source = self.source.look_up(config, environment).await?;
         if let Some(timeout) = self.timeout {
             source = source.with_patience(timeout);
@@ -199,6 +203,7 @@ impl RunArgs {
 
     async fn on_nodes(&self, plan: &Plan, session: &mut Session<'_>) -> Result<Exit, CommandError> {
         let Plan { task, inputs, limit, .. } = plan;
+        session.prints_table = self.grouping.is_grouped();
         let wanted = self.filter.wanted_for(AGENT, "run_no_wait", &session.client.config)?;
         let run = Run {
             id: TaskId::random().map_err(tasks::TaskError::from)?,

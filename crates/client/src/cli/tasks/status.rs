@@ -10,6 +10,7 @@ use super::super::{
     with_client,
 };
 use super::follow::{Bar, Display, report};
+use crate::cli::options::ReachArgs;
 use crate::cli::region;
 use crate::cli::session::Session;
 use crate::client::Client;
@@ -45,6 +46,8 @@ pub struct StatusArgs {
     /// Do not show a progress bar
     #[arg(long = "np")]
     pub no_progress: bool,
+    #[command(flatten)]
+    pub(super) reach: ReachArgs,
 }
 
 impl StatusArgs {

@@ -12,9 +12,9 @@ use crate::last_lines::LastLines;
 use crate::missed::{MissedInRegion, UNKNOWN_REGION};
 use crate::regions::ReplyOrigin;
 use crate::render::TaskReply;
-use crate::results::RpcReply;
+use crate::results::{Results, RpcReply};
 use crate::rollout::ResultKind;
-use crate::rpc::{Gathered, INVALID_REPLY};
+use crate::rpc::INVALID_REPLY;
 use crate::show_if::{self, Condition, Match};
 use crate::tasks;
 
@@ -27,7 +27,7 @@ pub(in crate::cli) struct Fleet<'a> {
 }
 
 pub(in crate::cli) enum Replies<'a> {
-    Action(&'a Gathered),
+    Action(&'a Results),
     Task(Vec<TaskReply<'a>>),
 }
 
@@ -37,14 +37,14 @@ pub(super) type Explanations<'a> = BTreeMap<&'a str, String>;
 impl Fleet<'_> {
     pub(super) fn has_several_nodes(&self) -> bool {
         match &self.replies {
-            Replies::Action(gathered) => gathered.results.stats.discovered > 1,
+            Replies::Action(results) => results.stats.discovered > 1,
             Replies::Task(replies) => replies.len() > 1,
         }
     }
 
     /// Returns true if the replies are the results of `--wait`.
     pub(super) fn is_followed(&self) -> bool {
-        matches!(&self.replies, Replies::Action(gathered) if gathered.is_followed)
+        matches!(&self.replies, Replies::Action(results) if results.is_followed)
     }
 
     /// Returns true if there is a sign of a region besides the client's own.
@@ -56,10 +56,10 @@ impl Fleet<'_> {
     /// Returns the names of the nodes that have reported a failure.
     pub(super) fn failed(&self) -> BTreeSet<&str> {
         match &self.replies {
-            Replies::Action(gathered) => {
-                let failed = gathered.results.replies.iter().filter(|reply| {
+            Replies::Action(results) => {
+                let failed = results.replies.iter().filter(|reply| {
                     !reply.status.is_ok()
-                        && matches!(status_of_failure(reply, gathered), Status::Failed(_))
+                        && matches!(status_of_failure(reply, results), Status::Failed(_))
                 });
                 failed.map(|reply| reply.sender.as_str()).collect()
             }
@@ -74,9 +74,7 @@ impl Fleet<'_> {
     /// Returns the message of each failed result of `--wait`, with the last lines of its output.
     pub(super) fn explanations(&self) -> Explanations<'_> {
         let replies = match &self.replies {
-            Replies::Action(gathered) if gathered.is_followed => {
-                gathered.results.replies.as_slice()
-            }
+            Replies::Action(results) if results.is_followed => results.replies.as_slice(),
             Replies::Action(_) | Replies::Task(_) => &[],
         };
         let failed = replies.iter().filter(|reply| ResultKind::Failed.is_result_in(reply));
@@ -104,9 +102,9 @@ impl Fleet<'_> {
             census.add(locate(node.as_str()), Status::Missed);
         }
         match &self.replies {
-            Replies::Action(gathered) => {
-                add_replies(gathered, conditions, explanations, own_region, &mut census);
-                for name in &gathered.results.stats.no_responses {
+            Replies::Action(results) => {
+                add_replies(results, conditions, explanations, own_region, &mut census);
+                for name in &results.stats.no_responses {
                     let status = match client.job.progress().state_by_name(name) {
                         // After an interrupt, the statistics count the later batches as silent too.
                         Some(state) if state.is_waiting() => Status::NotAsked,
@@ -225,7 +223,7 @@ impl Fleet<'_> {
 }
 
 fn add_replies<'c>(
-    gathered: &'c Gathered,
+    results: &'c Results,
     conditions: &[Condition],
     explanations: &'c Explanations<'_>,
     own_region: &'c str,
@@ -233,12 +231,12 @@ fn add_replies<'c>(
 ) {
     let node =
         |name: &'c str, origin: &'c ReplyOrigin| Node { name, region: origin.region(own_region) };
-    let unasked = unasked_senders(gathered);
-    for (reply, origin) in gathered.replies() {
+    let unasked = unasked_senders(results);
+    for (reply, origin) in results.replies_with_origins() {
         let node = node(&reply.sender, origin);
         if !reply.status.is_ok() {
             let explained = explanations.get(node.name).map(|text| Status::Failed(text));
-            let status = explained.unwrap_or_else(|| status_of_failure(reply, gathered));
+            let status = explained.unwrap_or_else(|| status_of_failure(reply, results));
             census.add_other_reply(node, status);
             continue;
         }
@@ -249,14 +247,14 @@ fn add_replies<'c>(
             Match::NotANumber(_) => census.add_other_reply(node, Status::NotComparable),
         }
     }
-    for (name, origin) in &gathered.silent_namesakes {
+    for (name, origin) in &results.silent_namesakes {
         census.add(node(name, origin), Status::Silent);
     }
 }
 
 /// Returns the row for a reply whose status is not 0. With `--wait`, that is not always a failure.
-fn status_of_failure<'c>(reply: &'c RpcReply, gathered: &Gathered) -> Status<'c> {
-    let is = |kind: ResultKind| gathered.is_followed && kind.is_result_in(reply);
+fn status_of_failure<'c>(reply: &'c RpcReply, results: &Results) -> Status<'c> {
+    let is = |kind: ResultKind| results.is_followed && kind.is_result_in(reply);
     if is(ResultKind::NotRun) {
         Status::NotRun(reply.reason())
     } else if is(ResultKind::Unknown) {
@@ -269,12 +267,10 @@ fn status_of_failure<'c>(reply: &'c RpcReply, gathered: &Gathered) -> Status<'c>
 }
 
 /// Returns the nodes of which every reply was unexpected.
-fn unasked_senders(gathered: &Gathered) -> BTreeSet<&str> {
-    let unexpected = &gathered.results.stats.unexpected;
+fn unasked_senders(results: &Results) -> BTreeSet<&str> {
+    let unexpected = &results.stats.unexpected;
     let mut replies = BTreeMap::<_, usize>::new();
-    for reply in
-        gathered.results.replies.iter().filter(|reply| unexpected.contains_key(&reply.sender))
-    {
+    for reply in results.replies.iter().filter(|reply| unexpected.contains_key(&reply.sender)) {
         *replies.entry(reply.sender.as_str()).or_default() += 1;
     }
     replies

@@ -52,7 +52,7 @@ async fn rerun_warns_if_gateways_are_expected_by_now() {
     let mut profile = antiphon_client::config::Profile::from(config());
     profile.ask_gateways = antiphon_client::config::AskGateways::Required;
     let mut environment = site.environment(&[]);
-    environment.job = Some("freeze".to_owned());
+    environment.options.job = Some("freeze".to_owned());
     let mut client = site.client_with(profile, &environment).await;
 
     let ended = run_in(&mut client, "req puppet disable", "", &environment).await;

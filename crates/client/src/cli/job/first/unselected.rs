@@ -23,7 +23,7 @@ pub(super) struct Unselected {
 
 impl Unselected {
     pub(super) fn new(first_job: &JobName, work: &Work, settings: &JobSettings) -> Self {
-        let reads_input = settings.except.iter().any(|path| path.as_os_str() == "-");
+        let reads_input = settings.options().except.iter().any(|path| path.as_os_str() == "-");
         let arguments =
             with_piped_list(&settings.arguments).filter(|_| !work.has_secrets && !reads_input);
         let is_playbook = work.action.starts_with("playbook ");

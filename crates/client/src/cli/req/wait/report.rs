@@ -15,8 +15,8 @@ use crate::cli::view::View;
 use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
 use crate::job::Job;
+use crate::results::Results;
 use crate::rollout::{End, FollowedWork, NodeResults, Window, WorkResult};
-use crate::rpc::Gathered;
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a warning.
@@ -41,13 +41,13 @@ impl ReqArgs {
             found.explain_silence(silent, purpose, session).await;
         }
 
-        let mut gathered = self.as_replies(&results, absent, session.client);
-        let stats = &mut gathered.results.stats;
+        let mut replies = self.as_replies(&results, absent, session.client);
+        let stats = &mut replies.stats;
         stats.start = started;
         stats.request_time = started.elapsed().unwrap_or_default();
         stats.discover_time = found.duration;
         let settings = end.window.settings();
-        let view = &self.view_of_results(plan, settings.work, &results, session.client)?;
+        let view = &self.view_of_results(plan, settings.work, &results)?;
         session.named_after_table =
             end.window.missed().take(NAMED).map(ToString::to_string).collect();
         let is_empty = results.is_empty() && absent.is_empty();
@@ -63,7 +63,7 @@ impl ReqArgs {
         }
         let mut verdict = Verdict::Good;
         if !is_empty || view.is_grouped || self.format.is_document() {
-            let report = Report { action: &plan.action, view, gathered: &gathered, found, absent };
+            let report = Report { action: &plan.action, view, results: &replies, found, absent };
             verdict = self.print(report, session).await?;
         }
         for note in notes {
@@ -93,9 +93,9 @@ impl ReqArgs {
         results: &NodeResults<'_>,
         absent: &[Identity],
         client: &Client,
-    ) -> Gathered {
-        let mut gathered = Gathered { is_followed: true, ..self.no_replies() };
-        let stats = &mut gathered.results.stats;
+    ) -> Results {
+        let mut made = Results { is_followed: true, ..self.no_replies() };
+        let stats = &mut made.stats;
         let nodes = results.iter().map(|(node, _)| *node).chain(absent);
         stats.no_responses = nodes.map(ToString::to_string).collect();
         stats.discovered = stats.no_responses.len();
@@ -105,10 +105,10 @@ impl ReqArgs {
             if !result.kind.is_open() {
                 stats.count(&reply);
             }
-            gathered.results.replies.push(reply);
-            gathered.origins.push(client.regions.origin_of(node.as_str()));
+            made.replies.push(reply);
+            made.origins.push(client.regions.origin_of(node.as_str()));
         }
-        gathered
+        made
     }
 
     /// Returns the view for the results. Work that has a table gets it, unless the user has chosen another format.
@@ -117,15 +117,14 @@ impl ReqArgs {
         plan: &Plan,
         work: &dyn FollowedWork,
         results: &NodeResults<'_>,
-        client: &Client,
     ) -> Result<View, CommandError> {
-        let mut options = client.options.clone();
+        let mut grouping = self.grouping.clone();
         let has_other_format = self.is_terse() || self.verbose || self.display.is_some();
-        if (options.group || !has_other_format) && options.group_by.is_empty() {
+        if (grouping.group || !has_other_format) && grouping.group_by.is_empty() {
             let columns = work.columns(results, &plan.view.conditions);
-            options.group_by = columns.into_iter().map(str::to_owned).collect();
+            grouping.group_by = columns.into_iter().map(str::to_owned).collect();
         }
-        View::of_action(&options, self.format, &self.agent, &plan.action)
+        View::of_action(&grouping, &self.show_if, self.format, &self.agent, &plan.action)
     }
 }
 
