@@ -3,8 +3,6 @@
 //! Text before, between and after the sections is ignored, as in Go and OpenSSL, because
 //! certificate files often contain a readable dump of themselves.
 
-use std::borrow::Cow;
-
 use antiphon_text::Text;
 use data_encoding::BASE64;
 use rustls::pki_types::pem::{self, PemObject};
@@ -32,7 +30,7 @@ pub(crate) enum PemError {
 /// Returns all certificates of a text, in order. There is at least one.
 pub(crate) fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, PemError> {
     let mut found = Vec::new();
-    for certificate in CertificateDer::pem_slice_iter(&decoded(text)) {
+    for certificate in CertificateDer::pem_slice_iter(&decoded(text)?) {
         if found.len() == CERTIFICATES_MAX {
             return Err(PemError::TooMany);
         }
@@ -43,14 +41,15 @@ pub(crate) fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, 
 
 /// Returns the first private key of a text. It must be PKCS#1, PKCS#8 or SEC1, and not encrypted.
 pub(crate) fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
-    PrivateKeyDer::from_pem_slice(&decoded(text))
+    PrivateKeyDer::from_pem_slice(&decoded(text)?)
         .map_err(|error| pem_error(&error, "unencrypted private key"))
 }
 
 /// Returns true if a text contains a private key of any kind, even an encrypted or damaged one.
 #[must_use]
 pub fn contains_private_key(text: &[u8]) -> bool {
-    String::from_utf8_lossy(&decoded(text)).contains("PRIVATE KEY-----")
+    // A key stays a secret in UTF-16 without a byte-order mark, although it cannot be used.
+    Text::decode(text).content.replace('\0', "").contains("PRIVATE KEY-----")
 }
 
 /// Returns the certificates of a text as PEM, without anything else. `None` if it has none, or a
@@ -63,20 +62,16 @@ pub fn only_certificates(text: &[u8]) -> Option<String> {
 /// Returns the CRLs of a text as PEM, without anything else. `None` if a section is damaged.
 #[must_use]
 pub fn only_crls(text: &[u8]) -> Option<String> {
-    let text = decoded(text);
+    let text = decoded(text).ok()?;
     let lists = CertificateRevocationListDer::pem_slice_iter(&text);
     lists.map(|list| Some(encode(CRL, &list.ok()?))).collect()
 }
 
 /// Returns the text in UTF-8 without a byte-order mark. Editors and shells of Windows write UTF-16
 /// and such marks, and the parser would skip the first section after a mark.
-pub(crate) fn decoded(text: &[u8]) -> Cow<'_, [u8]> {
-    match text {
-        [0xef, 0xbb, 0xbf, ..] | [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..] => {
-            Cow::Owned(Text::decode(text).content.into_bytes())
-        }
-        _ => Cow::Borrowed(text),
-    }
+pub(crate) fn decoded(text: &[u8]) -> Result<Vec<u8>, PemError> {
+    let text = Text::parse(text).map_err(|error| PemError::Damaged(error.to_string()))?;
+    Ok(text.content.into_bytes())
 }
 
 /// Encodes certificates as PEM text (RFC 7468), without any other text that their file may contain.
@@ -126,5 +121,14 @@ mod tests {
         ] {
             assert_eq!(certificates(&bytes).unwrap(), chain);
         }
+    }
+
+    #[test]
+    fn utf16_without_a_mark_is_refused_and_its_key_is_found() {
+        let text = encode("PRIVATE KEY", b"key") + &encode(CRL, b"list");
+        let bytes: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert!(private_key(&bytes).unwrap_err().to_string().contains("NUL characters"));
+        assert_eq!(only_crls(&bytes), None);
+        assert!(contains_private_key(&bytes));
     }
 }

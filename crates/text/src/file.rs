@@ -25,20 +25,15 @@ const DOCUMENTS: [&[u8]; 3] = [b"PK\x03\x04", b"\xd0\xcf\x11\xe0", b"{\\rtf"];
 
 /// Reads a text file.
 ///
-/// Returns an error if the file cannot be read, or if it is a document of an office program. Invalid
-/// bytes are not an error: they are reported in [`Text::damaged`].
+/// Returns an error if the file cannot be read, or if [`Text::parse`] refuses it. Invalid bytes are
+/// not an error: they are reported in [`Text::damaged`].
 pub fn read_text(path: &Path) -> io::Result<Text> {
     read_text_of(path, FileKind::Data)
 }
 
 /// Reads a text file like [`read_text`], with the limit for its kind.
 pub fn read_text_of(path: &Path, kind: FileKind) -> io::Result<Text> {
-    let bytes = read_bytes(path, kind)?;
-    if DOCUMENTS.iter().any(|start| bytes.starts_with(start)) {
-        let problem = "it is a document and not plain text; save it as text, or a table as CSV";
-        return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
-    }
-    Ok(Text::decode(&bytes))
+    Text::parse(&read_bytes(path, kind)?)
 }
 
 /// Reads a text file in which every character matters, such as a configuration file.
@@ -56,19 +51,29 @@ pub fn read_sound_text_of(path: &Path, kind: FileKind) -> io::Result<String> {
 }
 
 impl Text {
-    /// Decodes UTF-8 and UTF-16. UTF-16 is recognised without a byte-order mark too, because
-    /// Windows shells and editors may omit it.
+    /// Decodes a whole file or input.
+    ///
+    /// Returns an error for a document of an office program, and for NUL characters. UTF-16 without a
+    /// byte-order mark has those, and none of its lines would be understood.
+    pub fn parse(bytes: &[u8]) -> io::Result<Self> {
+        let invalid = |problem| Err(io::Error::new(io::ErrorKind::InvalidData, problem));
+        if DOCUMENTS.iter().any(|start| bytes.starts_with(start)) {
+            return invalid(
+                "it is a document and not plain text; save it as text, or a table as CSV",
+            );
+        }
+        let text = Self::decode(bytes);
+        if text.content.contains('\0') {
+            return invalid(
+                "it has NUL characters; save it as UTF-8, or as UTF-16 with a byte-order mark",
+            );
+        }
+        Ok(text)
+    }
+
+    /// Decodes bytes that need not be text: as UTF-16 after its byte-order mark, and otherwise as UTF-8.
     pub fn decode(bytes: &[u8]) -> Self {
-        let content = match bytes {
-            [0xef, 0xbb, 0xbf, rest @ ..] => String::from_utf8_lossy(rest).into_owned(),
-            [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-            [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-            // A configuration file begins with an ASCII character, and only UTF-16 puts a NUL byte
-            // beside it.
-            [1..=255, 0, ..] => utf16(bytes, u16::from_le_bytes),
-            [0, 1..=255, ..] => utf16(bytes, u16::from_be_bytes),
-            _ => String::from_utf8_lossy(bytes).into_owned(),
-        };
+        let content = encoding_rs::UTF_8.decode(bytes).0.into_owned();
         // Only very old editors end lines with a single carriage return, and they do so for every
         // line.
         let content = if content.contains('\n') { content } else { content.replace('\r', "\n") };
@@ -88,14 +93,6 @@ impl Text {
     }
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
-    let (pairs, rest) = bytes.as_chunks();
-    let mut text =
-        String::from_utf16_lossy(&pairs.iter().map(|pair| unit(*pair)).collect::<Vec<_>>());
-    text.extend(rest.iter().map(|_| char::REPLACEMENT_CHARACTER));
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -113,12 +110,18 @@ mod tests {
             ("UTF-8 with a mark", with(&[0xef, 0xbb, 0xbf], TEXT.into())),
             ("UTF-16 as PowerShell writes it", with(&[0xff, 0xfe], utf16(u16::to_le_bytes))),
             ("UTF-16, big end first", with(&[0xfe, 0xff], utf16(u16::to_be_bytes))),
-            ("UTF-16 without a mark", utf16(u16::to_le_bytes)),
-            ("UTF-16 without a mark, big end first", utf16(u16::to_be_bytes)),
             ("carriage returns", TEXT.replace('\n', "\r").into()),
         ] {
             let expected = Text { content: TEXT.to_owned(), damaged: Vec::new() };
             assert_eq!(Text::decode(&bytes), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn nul_characters_are_refused_with_the_way_out() {
+        for bytes in [&b"a\0\n\0"[..], b"\0a\0\n", b"a = 1\n\0\0\0", b"\xff\xfe\0\0a\0\0\0"] {
+            let error = Text::parse(bytes).unwrap_err().to_string();
+            assert!(error.contains("NUL characters; save it as UTF-8"), "{bytes:?}: {error}");
         }
     }
 

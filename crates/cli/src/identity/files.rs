@@ -49,7 +49,8 @@ pub(crate) fn read(file: &Path) -> Result<Vec<u8>, Failure> {
 }
 
 fn read_text(file: &Path) -> Result<String, Failure> {
-    Text::decode(&read(file)?).sound().map_err(|reason| invalid(file, reason))
+    let text = Text::parse(&read(file)?).map_err(|error| invalid(file, error))?;
+    text.sound().map_err(|reason| invalid(file, reason))
 }
 
 /// Reads a list, and verifies its signatures.

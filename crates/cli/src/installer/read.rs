@@ -112,7 +112,10 @@ fn installed(
         return Ok(None);
     }
     let content = folder::read_as(&file, FileKind::Settings)?;
-    let text = Text::decode(&content).sound().map_err(|error| error.to_string());
+    // Even --force stops here, because the sections that it keeps could not be found.
+    let decoded =
+        Text::parse(&content).map_err(|error| stop(format_args!("{}: {error}", file.display())))?;
+    let text = decoded.clone().sound();
     let error = match text
         .and_then(|text| text.parse::<DocumentMut>().map_err(|error| error.to_string()))
     {
@@ -122,7 +125,7 @@ fn installed(
     if !args.force {
         return Err(stop(error));
     }
-    let text = Text::decode(&content).content;
+    let text = decoded.content;
     let starts = || text.lines().map(|line| line.trim_start_matches([' ', '\t', '[', '"', '\'']));
     if let Some(section) = KEPT.iter().find(|name| starts().any(|line| line.starts_with(**name))) {
         return Err(stop(format_args!(

@@ -261,13 +261,13 @@ fn every_problem_of_a_configuration_is_reported_with_its_file() {
 
 #[test]
 fn completions_name_the_commands() {
-    let script = antiphon(&["completions", "bash"]);
+    let script = antiphon(&["completion", "bash"]);
     assert_eq!(code(&script), 0);
     assert!(stdout(&script).contains("collectives"));
 }
 
 /// Returns a text in the forms in which editors, shells and spreadsheets save it.
-fn saved(text: &str) -> [(&'static str, Vec<u8>); 6] {
+fn saved(text: &str) -> [(&'static str, Vec<u8>); 5] {
     let windows = text.replace('\n', "\r\n");
     let utf16 = |to_bytes: fn(u16) -> [u8; 2]| windows.encode_utf16().flat_map(to_bytes).collect();
     let marked = |mark: &[u8], text: Vec<u8>| [mark, &text].concat();
@@ -276,7 +276,6 @@ fn saved(text: &str) -> [(&'static str, Vec<u8>); 6] {
         ("UTF-8 with a byte-order mark", marked(b"\xef\xbb\xbf", windows.clone().into())),
         ("UTF-16 as Windows saves it", marked(b"\xff\xfe", utf16(u16::to_le_bytes))),
         ("UTF-16, big end first", marked(b"\xfe\xff", utf16(u16::to_be_bytes))),
-        ("UTF-16 without a mark", utf16(u16::to_le_bytes)),
         ("old line ends", text.replace('\n', "\r").into()),
     ]
 }

@@ -189,8 +189,9 @@ fn read(text: &[u8], cas: &[TrustAnchor<'_>]) -> Result<Vec<RevocationList>, Str
     if text.first() == Some(&0x30) {
         return Ok(vec![parse(text.to_vec().into())?]);
     }
+    let text = pem::decoded(text).map_err(|error| error.to_string())?;
     let mut lists = Vec::new();
-    for der in CertificateRevocationListDer::pem_slice_iter(&pem::decoded(text)) {
+    for der in CertificateRevocationListDer::pem_slice_iter(&text) {
         if lists.len() == LISTS_MAX {
             return Err(format!("more than {LISTS_MAX} lists"));
         }

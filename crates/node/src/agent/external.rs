@@ -84,7 +84,12 @@ pub(super) async fn load(folder: &Path, config: &Path) -> Vec<Agent> {
 
 /// Reads a DDL, if it describes an external agent.
 fn read_ddl(file: &Path) -> Option<Ddl> {
-    match Ddl::parse(&read_text(file).ok()?.content) {
+    let text = read_text(file).inspect_err(|error| {
+        if error.kind() != std::io::ErrorKind::NotFound {
+            warn!(ddl = %file.display(), %error, "external agent ignored");
+        }
+    });
+    match Ddl::parse(&text.ok()?.content) {
         Ok(ddl) => (ddl.origin.provider.as_deref() == Some("external")).then_some(ddl),
         Err(error) => {
             warn!(ddl = %file.display(), error = with_sources(&error), "external agent ignored");

@@ -117,7 +117,12 @@ fn agents(config: &AgentsConfig) -> Vec<(Ddl, PathBuf)> {
 
 /// Reads the description of a Ruby agent.
 fn agent(description: &Path) -> Option<Ddl> {
-    match Ddl::parse(&read_text(description).ok()?.content) {
+    let text = read_text(description).inspect_err(|error| {
+        if error.kind() != std::io::ErrorKind::NotFound {
+            warn!(ddl = %description.display(), %error, "Ruby agent ignored");
+        }
+    });
+    match Ddl::parse(&text.ok()?.content) {
         Ok(ddl) => {
             let is_ruby = matches!(ddl.origin.provider.as_deref(), None | Some("" | "ruby"));
             (is_ruby && !NEVER_RUBY.contains(&&*ddl.metadata.name)).then_some(ddl)

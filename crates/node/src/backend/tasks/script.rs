@@ -22,6 +22,8 @@ pub(crate) enum ScriptError {
     NoInterpreter { file: String },
     #[error("{file} cannot run on this node: {interpreter} is not installed")]
     Missing { file: String, interpreter: String },
+    #[error("{file} has NUL characters; save it as UTF-8, or as UTF-16 with a byte-order mark")]
+    NotText { file: String },
     #[error("cannot read {file}")]
     Read { file: String, source: io::Error },
 }
@@ -36,6 +38,9 @@ pub(super) fn check(path: &Path, name: &str) -> Result<(), ScriptError> {
     };
     let Some(interpreter) = interpreter(&head) else {
         let is_binary = head.contains('\0');
+        if is_binary && is_shell(name) {
+            return Err(ScriptError::NotText { file });
+        }
         return match is_binary || is_shell(name) || !name.contains('.') {
             true => Ok(()),
             false => Err(ScriptError::NoInterpreter { file }),
@@ -56,7 +61,7 @@ pub(super) fn check(path: &Path, name: &str) -> Result<(), ScriptError> {
 pub(super) fn converted(path: &Path, name: &str) -> io::Result<Option<Vec<u8>>> {
     let head = head(path)?;
     let text = Text::decode(&head).content;
-    let is_utf16 = head.iter().take(2).any(|byte| matches!(byte, 0 | 0xfe | 0xff));
+    let is_utf16 = matches!(*head, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]);
     let has_mark = head.starts_with(b"\xef\xbb\xbf");
     let from_windows = text.split('\n').next().is_some_and(|line| line.ends_with('\r'));
     let is_script = text.starts_with("#!") || is_shell(name);

@@ -77,7 +77,10 @@ fn of_choria(keys: &Keys, tls: TlsFiles, problems: &mut Problems) -> PuppetServe
 /// too.
 fn own_environment() -> Option<String> {
     let file = PUPPET_CONF.into_iter().map(Path::new).find(|file| file.exists())?;
-    let environment = environment(&read_text(file).ok()?.content)?;
+    let text = read_text(file).inspect_err(|error| {
+        tracing::warn!(file = %file.display(), %error, "cannot read the Puppet environment");
+    });
+    let environment = environment(&text.ok()?.content)?;
     Environments::new([environment.clone()]).is_ok().then_some(environment)
 }
 
