@@ -84,7 +84,7 @@ impl SigningRequest {
     /// Returns the fingerprint as `puppetserver ca list` shows it.
     #[must_use]
     pub fn fingerprint(&self) -> String {
-        self.fingerprint.as_bytes().map(|byte| format!("{byte:02X}")).join(":")
+        self.fingerprint.as_bytes().map(|byte| data_encoding::HEXUPPER.encode(&[byte])).join(":")
     }
 }
 

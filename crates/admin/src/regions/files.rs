@@ -132,5 +132,5 @@ fn to_text(format: &'static str, content: &impl Serialize) -> String {
 fn fingerprint(text: &str) -> String {
     let digest = digest(text.as_bytes());
     let pairs = digest.0.as_chunks::<2>().0.iter().take(8);
-    pairs.map(|[high, low]| format!("{high:02x}{low:02x}")).collect::<Vec<_>>().join("-")
+    pairs.map(|pair| data_encoding::HEXLOWER.encode(pair)).collect::<Vec<_>>().join("-")
 }

@@ -135,7 +135,7 @@ impl Access {
 fn new_token() -> Result<String, getrandom::Error> {
     let mut random = [0_u8; 24];
     getrandom::fill(&mut random)?;
-    Ok(random.map(|byte| format!("{byte:02x}")).concat())
+    Ok(data_encoding::HEXLOWER.encode(&random))
 }
 
 fn is_ours(host: &str) -> bool {
