@@ -60,7 +60,7 @@ impl Mask {
             return masked;
         }
         // A program may have coloured a part of a secret, which would be whole again without the colours.
-        let plain = without_control_sequences(&masked);
+        let plain = antiphon_text::printable::without_colours(&masked);
         Some(mask(&plain)).filter(|again| *again != plain).unwrap_or(masked)
     }
 
@@ -124,17 +124,6 @@ fn add_forms(text: &str, forms: &mut Vec<String>) {
         forms.push(part.split_whitespace().collect::<Vec<_>>().join(" "));
         forms.push(part.to_owned());
     }
-}
-
-/// Removes the sequences that begin with `ESC [`, such as colours.
-fn without_control_sequences(text: &str) -> String {
-    let mut parts = text.split("\u{1b}[");
-    let first = parts.next().unwrap_or_default();
-    let rests = parts.map(|part| {
-        let rest = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';' || c == ':');
-        rest.strip_prefix(|c: char| c.is_ascii_alphabetic()).unwrap_or(rest)
-    });
-    [first].into_iter().chain(rests).collect()
 }
 
 fn unquoted(text: &str) -> String {

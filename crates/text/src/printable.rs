@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+const ESCAPE: char = '\u{1b}';
+
 /// Replaces control characters other than line feeds and tabs, because text from another host must
 /// not control the user's terminal.
 pub fn clean(text: &str) -> Cow<'_, str> {
@@ -20,6 +22,31 @@ fn without(text: &str, unwanted: impl Fn(char) -> bool + Copy) -> Cow<'_, str> {
     } else {
         Cow::Borrowed(text)
     }
+}
+
+/// Removes the sequences that set colours and styles, which Puppet prints even without a terminal.
+pub fn without_colours(text: &str) -> Cow<'_, str> {
+    if !text.contains(ESCAPE) {
+        return Cow::Borrowed(text);
+    }
+    let (mut plain, mut rest) = (String::new(), text);
+    while let Some(start) = rest.find(ESCAPE) {
+        let (before, sequence) = rest.split_at(start);
+        let length = colour_length(sequence.as_bytes());
+        plain.push_str(before);
+        plain.extend(length.is_none().then_some(ESCAPE));
+        rest = sequence.split_at(length.unwrap_or(1)).1;
+    }
+    Cow::Owned(plain + rest)
+}
+
+/// Returns the length of the colour sequence (ECMA-48's SGR) with which a text begins.
+pub fn colour_length(text: &[u8]) -> Option<usize> {
+    let parameters = text.strip_prefix(b"\x1b[")?;
+    let count = parameters.iter().position(|byte| !matches!(byte, b'0'..=b'9' | b';' | b':'))?;
+    let rest = parameters.get(count..)?.strip_prefix(b"m")?;
+    // grep and gcc also clear the rest of the line after each colour.
+    Some(text.len() - rest.strip_prefix(b"\x1b[K").unwrap_or(rest).len())
 }
 
 /// Shortens a text to `width` characters. The last one is `…` if some are left out.
