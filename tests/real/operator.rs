@@ -69,7 +69,7 @@ async fn healthy(fabric: &Fabric, eu: &Gateway) {
         assert_eq!(theirs.is_some(), one["ours"] == false, "{one}");
     }
     until(eu, &["trace", "uss"], 64, "no region is called uss; did you mean us?").await;
-    let other = json(eu, &["status", "--of", "ap-2"]).await;
+    let other = json(eu, &["status", "--gateway", "ap-2"]).await;
     assert_eq!(other["gateway"], "ap-2");
     archived(fabric, eu).await;
     shown::in_state(eu, "healthy").await;
@@ -86,7 +86,7 @@ async fn archived(fabric: &Fabric, eu: &Gateway) {
     let file = file.to_str().unwrap();
     let written = at(eu, &["archive", file]).await;
     assert_eq!(written.code, Some(0), "{}", written.error);
-    let read = say(&["links", "--archive", file, "--of", "us-1", "--state", "up"]).await;
+    let read = say(&["links", "--archive", file, "--gateway", "us-1", "--state", "up"]).await;
     assert_eq!((read.code, read.out.lines().count()), (Some(0), 1 + 5), "{}", read.out);
     let svg = say(&["topology", "--archive", file, "-A", "-o", "svg"]).await;
     assert!(svg.out.starts_with("<svg") && svg.out.contains("ap-1"), "{}", svg.out);

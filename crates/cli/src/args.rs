@@ -206,7 +206,6 @@ pub enum Command {
     #[command(subcommand)]
     Context(contexts::Command),
     /// Print a completion script for a shell
-    #[command(alias = "completions")]
     Completion(completion::Args),
     /// Show the versions of this binary and of the gateways
     Version(version::Args),

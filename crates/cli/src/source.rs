@@ -43,11 +43,8 @@ const HELD_TIMEOUT: Duration = Duration::from_millis(500);
 }))]
 pub struct SourceArgs {
     /// Query all gateways of the fabric through this one
-    #[arg(short = 'A', long, conflicts_with = "of")]
+    #[arg(short = 'A', long)]
     all_gateways: bool,
-    /// Query this gateway through the connected one
-    #[arg(long, value_name = "GATEWAY", hide = true, conflicts_with = "gateway")]
-    of: Option<GatewayId>,
     /// Timeout for the answers of other gateways
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = humantime::parse_duration)]
     timeout: Duration,
@@ -81,7 +78,7 @@ impl SourceArgs {
             return Ok(View::of_all(archive));
         }
         let (_, other) = self.admin.connection_and_target();
-        let wanted = self.of.as_ref().or(other.as_ref()).unwrap_or(&archive.asked);
+        let wanted = other.as_ref().unwrap_or(&archive.asked);
         let Some(report) = archive.report(wanted).cloned() else {
             let known = human::list(archive.reports.iter().map(|report| &report.core.gateway));
             return Err(Failure::usage(anyhow!(
@@ -94,7 +91,7 @@ impl SourceArgs {
 
     async fn of_gateways(&self, extra: Extra) -> Result<View, Failure> {
         let (admin, other) = self.admin.connection_and_target();
-        let other = self.of.as_ref().or(other.as_ref());
+        let other = other.as_ref();
         if let (true, Some(other)) = (self.all_gateways, other) {
             let text = "use either --all-gateways or --gateway";
             return Err(Failure::usage(anyhow!("{text} {other}")));

@@ -15,7 +15,6 @@ use crate::{
 pub enum Format {
     /// Human-readable tables
     #[default]
-    #[value(alias = "text")]
     Table,
     /// JSON, for scripts
     Json,

@@ -71,7 +71,6 @@ fn check_region(report: &Report, region: Option<&str>) -> Result<(), Failure> {
 pub enum ReportFormat {
     /// Human-readable tables
     #[default]
-    #[value(alias = "text")]
     Table,
     /// Tables with all rows and columns, however wide they get
     Wide,

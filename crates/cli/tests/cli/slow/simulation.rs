@@ -206,16 +206,16 @@ fn reading_commands_read_the_snapshot_of_a_simulation() {
     assert_eq!(code(&run), 0, "{}{}", text(&run.stdout), text(&run.stderr));
     assert!(text(&run.stderr).ends_with("cut.gz: 3 gateways after 26s\n"), "{}", text(&run.stderr));
 
-    let (_, status) = read(&["status", "--of", "eu-1"], &file);
+    let (_, status) = read(&["status", "--gateway", "eu-1"], &file);
     assert_eq!((&status["region"], &status["state"]), (&"eu".into(), &"active".into()), "{status}");
-    let (_, regions) = read(&["regions", "--of", "eu-1"], &file);
+    let (_, regions) = read(&["regions", "--gateway", "eu-1"], &file);
     assert_eq!(column(&regions, "regions", "region"), ["ap", "eu", "us"]);
-    let (_, links) = read(&["links", "--of", "eu-1"], &file);
+    let (_, links) = read(&["links", "--gateway", "eu-1"], &file);
     assert_eq!(column(&links, "links", "gateway"), ["ap-1", "us-1", "us-2"]);
     assert_eq!(column(&links, "links", "state"), ["up", "down", "down"]);
-    let (_, routes) = read(&["routes", "us", "--of", "eu-1"], &file);
+    let (_, routes) = read(&["routes", "us", "--gateway", "eu-1"], &file);
     assert_eq!(routes["regions"][0]["route"]["next_hops"][0], "ap-1", "{routes}");
-    let (_, drops) = read(&["drops", "--of", "eu-1"], &file);
+    let (_, drops) = read(&["drops", "--gateway", "eu-1"], &file);
     assert!(drops["gateway"] == "eu-1", "{drops}");
     let (exit, requests) = read(&["requests"], &file);
     assert_eq!((exit, requests["gateway"].as_str()), (0, Some("ap-1")), "{requests}");
