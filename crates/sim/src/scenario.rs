@@ -119,7 +119,7 @@ pub struct RegionSpec {
     /// The one-way delay between its gateways and its broker. Messages stay in order. Default:
     /// `200us`.
     pub broker: Option<Between>,
-    /// The release that its gateways imitate. Default: this one.
+    /// The version that its gateways advertise. Default: this one.
     pub release: Option<antiphon_core::Release>,
     /// The former way to select a release: `false` means `release = "0.6.0"`.
     pub grouped_replies: Option<bool>,

@@ -201,11 +201,6 @@ impl Config {
     pub fn known_for(&self) -> Duration {
         self.declared_known_for.unwrap_or(KNOWN_FOR_DEFAULT)
     }
-
-    /// Makes this gateway advertise the version of a release. This is for tests and simulations.
-    pub fn imitate(&mut self, release: Release) {
-        release.version().clone_into(&mut self.contact.version);
-    }
 }
 
 /// The address and the release of a gateway.

@@ -233,7 +233,8 @@ impl Draw {
         }
     }
 
-    /// Gives one region gateways of the previous release, in a quarter of the scenarios.
+    /// Lets one region advertise an old version, in a quarter of the scenarios. That changes nothing
+    /// else, but without this draw each seed would give another scenario.
     fn older_gateways(&mut self) {
         if self.chance.happens(0.25) {
             let name = self.name();

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     CheckResult, ExplainQuery, FOREVER, ORDERS_MAX, OrderEntry, OrderGiven, OrderKey,
-    OrdersMessage, Release, Spokes, Stop,
+    OrdersMessage, Spokes, Stop,
     policy::{Follow, Policy},
 };
 
@@ -336,21 +336,4 @@ fn halts_cost_an_idle_fabric_nothing() {
         net.sent.len()
     };
     assert_eq!(idle_messages(ORDERS_MAX), idle_messages(0));
-}
-
-#[test]
-fn halts_and_lifts_cross_a_gateway_of_the_previous_release() {
-    let mut net = Net::row(&["eu"]);
-    net.handle("eu", halt("before"));
-    net.start("us", |config| config.imitate(Release::V0_6));
-    net.start("ap", |_| {});
-    net.link("eu", "us");
-    net.link("us", "ap");
-    net.handle("us", halt("during"));
-    net.run(2);
-    assert!(net.gateways.values().all(|gateway| halted(gateway) == ["before", "during"]));
-    net.handle("ap", lift("before"));
-    net.handle("eu", lift("during"));
-    net.run(2);
-    assert!(net.gateways.values().all(|gateway| halted(gateway).is_empty()));
 }

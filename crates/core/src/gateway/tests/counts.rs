@@ -11,7 +11,6 @@ use super::reach::{discover, from_peer, question};
 use super::*;
 use crate::{
     AttendanceReport, BrokerPing, CountBody, CountMessage, CountQuery, CountReport, NamesRoute,
-    Release,
     model::policy::{NodeNames, Policy},
 };
 
@@ -158,15 +157,6 @@ fn query_for_foreign_replies_is_ignored() {
     order(&mut bench, &foreign);
     let due = bench.wait(1);
     assert_eq!(sent(&bench.pass(&due)), []);
-}
-
-#[test]
-fn previous_release_orders_a_count() {
-    let mut settings = config("eu", "eu-1");
-    settings.imitate(Release::V0_6);
-    let mut bench = Bench::with(settings);
-    discover(&mut bench);
-    assert!(matches!(ask(&mut bench), (Some(_), 1)));
 }
 
 #[test]

@@ -187,25 +187,6 @@ fn a_halt_reaches_new_gateways_and_one_that_restarts_without_files() {
 }
 
 #[test]
-fn a_downgraded_gateway_needs_no_refreshes() {
-    let mut net = aged();
-    let restart = |net: &mut Net, adjust: fn(&mut Config)| {
-        net.cut("ap");
-        net.start("ap", adjust);
-        net.link("us", "ap");
-        net.run(6);
-        assert!(net.knows("ap", "eu") && net.reaches("ap", "eu"));
-    };
-    restart(&mut net, |config| config.imitate(crate::Release::V0_6));
-    net.run(250);
-    assert!(is_quiet(&net));
-    assert!(net.knows("ap", "eu") && net.knows("eu", "ap"));
-    restart(&mut net, |_| {});
-    net.run(200);
-    assert!(is_quiet(&net) && net.dropped.is_empty(), "{:?}", net.dropped);
-}
-
-#[test]
 fn checksums_repair_a_missed_advert_and_back_off_while_it_is_refused() {
     let mut net = Net::row(&["eu", "us", "ap"]);
     net.run(5);
