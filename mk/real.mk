@@ -23,11 +23,6 @@ test-upgrade: program ## test: Upgrade a fabric under load from the last release
 	$(WITH_NATS) && PREVIOUS="$(or $(abspath $(PREVIOUS)),$$(.ci/earlier-release))" \
 	  && export PREVIOUS && $(IGNORED) ::upgrade:: --test-threads 1
 
-# The oldest release with which gateways link.
-OLDEST_RELEASE = 0.6.0
-test-outdated: program ## test: Link with the oldest supported release, and refuse an older gateway behind it
-	$(WITH_NATS) && OLDEST="$$(.ci/earlier-release $(OLDEST_RELEASE))" && export OLDEST && $(IGNORED) real::outdated::
-
 soak-real: program ## test: Run real fabrics under load for minutes
 	$(WITH_NATS) && $(IGNORED) ::soak:: --test-threads 1
 

@@ -27,4 +27,3 @@ build-choria:
 
 build-previous:
 	.ci/earlier-release
-	.ci/earlier-release $(OLDEST_RELEASE)

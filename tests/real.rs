@@ -27,7 +27,6 @@ mod nodes;
 mod observe;
 mod operator;
 mod outage;
-mod outdated;
 mod own_cas;
 mod partial;
 mod permissions;

@@ -10,7 +10,7 @@ mod corpus;
 use std::hint::black_box;
 
 use antiphon_gateway::{
-    link::{Compression, Compressor, Expander},
+    link::{Compressor, Expander},
     origin::{self, OriginPair},
 };
 use antiphon_proto::{
@@ -59,7 +59,7 @@ fn compress(criterion: &mut Criterion) {
             assert!(!batch.compressed.is_empty(), "it must shrink");
             group.bench_function(format!("{name}: expand and unpack, {frames} a batch"), |timer| {
                 let setup = || {
-                    let mut expander = Expander::new(Compression::Zstd, BYTES_MAX);
+                    let mut expander = Expander::new(BYTES_MAX);
                     sent.iter().for_each(|one| drop(expander.frames(one.clone()).unwrap()));
                     (expander, batch.clone())
                 };

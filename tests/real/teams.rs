@@ -2,33 +2,12 @@
 
 use std::{fs, time::Duration};
 
-use antiphon_admin::{Client, Question, Report, Topic};
-use antiphon_core::{DropReason, ProbeEnd, Trace};
 use antiphon_lab::wait;
 use antiphon_tests::{Fabric, run};
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const SETTINGS: &str = "separate_teams = true\n[audit]\nfile = 'audit-{gateway}.jsonl'";
-
-/// A query for the report that names no release, like that of a command of 0.1.0.
-#[derive(Serialize, Deserialize)]
-struct EarlierReport(u8);
-
-/// The same for a trace, with its region and its timeout.
-#[derive(Serialize, Deserialize)]
-struct EarlierTrace(String, Duration);
-
-impl Question for EarlierReport {
-    const TOPIC: Topic = Topic::Report;
-    type Reply = Report;
-}
-
-impl Question for EarlierTrace {
-    const TOPIC: Topic = Topic::Trace;
-    type Reply = Trace;
-}
 
 /// Runs a command. Returns its exit code, its output and its messages.
 async fn antiphon(line: &str) -> (i32, String, String) {
@@ -68,7 +47,6 @@ async fn a_region_of_another_team_cannot_stop_or_read_the_others_and_can_be_shut
     halts_stay_with_their_region(&fabric).await;
     requests_and_nodes_are_hidden(&fabric).await;
     a_shut_out_region_is_not_missing(&fabric).await;
-    earlier_commands_get_reasons_that_they_know(&fabric).await;
 }
 
 async fn brokers_of_other_regions_are_checked(fabric: &Fabric) {
@@ -143,18 +121,4 @@ async fn a_shut_out_region_is_not_missing(fabric: &Fabric) {
     assert!(code == 0 && out.contains("the policy shuts out regions ap, us"), "{out}");
     let (code, _, messages) = at(fabric, "ap-1", "status --gateway eu-1").await;
     assert_eq!(code, 3, "{messages}");
-}
-
-async fn earlier_commands_get_reasons_that_they_know(fabric: &Fabric) {
-    let address = fabric.lab.gateway("eu-1").unwrap().admin().parse().unwrap();
-    let mut client = Client::connect(&address, None).await.unwrap();
-    let gateway = "eu-1".parse().unwrap();
-    let has = |report: &Report, reason| report.core.drops.iter().any(|view| view.reason == reason);
-    assert!(has(&client.snapshot().await.unwrap(), DropReason::ShutOut));
-    let report = client.ask(&gateway, &EarlierReport(0), PATIENCE).await.unwrap();
-    assert!(has(&report, DropReason::Unknown));
-    assert!(!serde_json::to_string(&report).unwrap().contains("\"shut-out\""));
-    let query = EarlierTrace("ap".to_owned(), Duration::from_secs(5));
-    let trace = client.ask(&gateway, &query, PATIENCE).await.unwrap();
-    assert_eq!(trace.ended, Some(ProbeEnd::Dropped(DropReason::Unknown)));
 }

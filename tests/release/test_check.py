@@ -96,7 +96,7 @@ class ReleaseCheck(unittest.TestCase):
     def test_change_repeats_only_the_steps_that_use_the_file(self):
         self.check()
         real = {"test", "test-real", "test-upgrade", "test-regions", "test-sites", "soak-real"}
-        real |= {"test-buckets", "test-choria", "test-causes", "test-outdated"}
+        real |= {"test-buckets", "test-choria", "test-causes"}
         real |= {"test-rollouts", "test-balancer"}
         self.assertEqual(self.repeated_after("tests/real/audit.rs"), real)
         self.assertEqual(self.repeated_after("tests/network/lines/site.py"), {"test-chaos", "test-network"})
@@ -143,7 +143,7 @@ class ReleaseCheck(unittest.TestCase):
     def test_failed_build_stops_only_the_steps_that_need_it(self):
         self.recipe("build-previous", "exit 1")
         self.recipe("build-choria", "exit 77")
-        stopped = {"test-upgrade", "test-outdated"}
+        stopped = {"test-upgrade"}
         self.assertEqual(self.check(), (1, [name for name in GATE_NAMES if name not in stopped]))
         self.assertIn("test-upgrade: not run, because build-previous did not pass", self.output)
 

@@ -29,8 +29,8 @@ pub struct AuditQuery {
     /// Only requests of this caller, and commands of this operator. A name without its kind or
     /// domain is enough.
     pub caller: Option<String>,
-    /// The same, and used instead of `caller`. Gateways of 0.1.0 find no name that has a dot and
-    /// lacks its domain, so `caller` is then only the part before the dot.
+    /// The same, and used instead of `caller`. Commands of 0.10.0 send the whole name here, and only
+    /// its part before the first dot as `caller`.
     pub login: Option<String>,
     /// Only requests that may have reached this node. A name without its domain is enough.
     pub node: Option<String>,
@@ -66,8 +66,7 @@ pub struct AuditPage {
     /// The number of lines that could not be read.
     #[serde(default)]
     pub damaged: u64,
-    /// The state of the whole log; `None` from gateways of 0.1.0, which also ignore all parts of a
-    /// query from `login` to `overflow`.
+    /// The state of the whole log.
     pub state: Option<LogState>,
 }
 

@@ -32,9 +32,9 @@ use tonic::{Code, Status};
 pub use self::ssh::{SUDO_NAME_PREFIX, SshAddress};
 use crate::{
     Answer, PolicyOutcome, Purpose, Question, Report,
-    earlier::{RELEASE, with_release},
     orders::OrderWithTerms,
     regions::{ListFile, Submitted},
+    release::{RELEASE, with_release},
 };
 
 /// HTTP/2 requests must have an origin, but the gateway ignores it.
@@ -226,14 +226,11 @@ impl Client {
         Ok(DrainStart { left: Duration::from_millis(grace_ms), was_draining })
     }
 
-    /// Waits until a drain has ended. Returns `None` at once if the gateway's release does not report that.
-    pub async fn drained(&mut self) -> Result<Option<DrainEnd>, AdminError> {
-        let reply = match self.client.await_drain(AwaitDrainRequest {}).await {
-            Err(status) if status.code() == Code::Unimplemented => return Ok(None),
-            reply => reply.map_err(Box::new)?,
-        };
+    /// Waits until a drain has ended.
+    pub async fn drained(&mut self) -> Result<DrainEnd, AdminError> {
+        let reply = self.client.await_drain(AwaitDrainRequest {}).await.map_err(Box::new)?;
         let AwaitDrainReply { timed_out, held_messages, unconfirmed } = reply.into_inner();
-        Ok(Some(DrainEnd { timed_out, held_messages, unconfirmed }))
+        Ok(DrainEnd { timed_out, held_messages, unconfirmed })
     }
 
     /// Applies or tries a policy. `text` contains its name and its text. Without it, the gateway
@@ -258,20 +255,16 @@ impl Client {
         &mut self,
         order: &OrderGiven,
     ) -> Result<Answer<Vec<OrderView>>, AdminError> {
-        let has_terms = order.terms != OrderTerms::Usual;
-        let json = if has_terms {
-            serde_json::to_vec(&OrderWithTerms { order: order.clone() })?.into()
-        } else {
+        let json = if order.terms == OrderTerms::Usual {
             serde_json::to_vec(order)?.into()
+        } else {
+            serde_json::to_vec(&OrderWithTerms { order: order.clone() })?.into()
         };
         let refused = |status: Status| {
-            if status.code() != Code::InvalidArgument {
-                declined(status)
-            } else if has_terms && status.message().starts_with("missing field") {
-                let reason = "nothing has changed: --own and --no-shorten need a gateway of 0.4.0";
-                AdminError::Declined(reason.to_owned())
-            } else {
+            if status.code() == Code::InvalidArgument {
                 invalid_or_refused(status)
+            } else {
+                declined(status)
             }
         };
         let reply = self.client.order(OrderRequest { json }).await.map_err(refused)?;
@@ -282,7 +275,7 @@ impl Client {
     /// tries them. `who` is for the gateway's log.
     ///
     /// Returns [`AdminError::InvalidRequest`] if an entry is invalid, and another error if the
-    /// connection is lost or the gateway's release has no list.
+    /// connection is lost.
     pub async fn submit_regions(
         &mut self,
         file: &ListFile,

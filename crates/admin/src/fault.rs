@@ -20,7 +20,7 @@ pub use self::{find::usable_gateways, line::LineFault};
 use crate::{BucketStatus, CaInUse, ListFault, SlowLookUp, StalledFile, UnappliedConfig, Use};
 
 /// The advice that follows the name of a gateway that is refused for its release.
-pub const OUTDATED: &str = "runs 0.5.0 or earlier: upgrade it to 0.6.0 first";
+pub const OUTDATED: &str = "runs 0.6.0 or earlier: upgrade it to 0.10.0 first";
 
 /// A fault that [`Report::faults`](crate::Report::faults) has found.
 #[derive(Clone, Debug, PartialEq)]

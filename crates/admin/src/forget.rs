@@ -13,7 +13,7 @@ pub struct ForgetQuery {
     /// The part of it that is gone. Only a gateway of that region can forget nodes.
     #[serde(rename = "only_nodes", default)]
     pub scope: ForgetScope,
-    /// True if the reply may be [`ForgottenNodes`]. Commands and gateways of 0.5.0 know only an empty one.
+    /// True if the reply may be [`ForgottenNodes`]. Only gateways of 0.10.0 and earlier read it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub wants_effect: bool,
     /// The operator, for the audit log.
@@ -38,8 +38,7 @@ impl ForgetScope {
     pub const NAME_BYTES_MAX: usize = 12 << 10;
 }
 
-/// A [`ForgetScope`] in JSON. Names take the place of the flag, so that a gateway of 0.6.0 cannot read
-/// the request. It would ignore a field of their own, and dismiss all absent nodes.
+/// A [`ForgetScope`] in JSON. Names take the place of the flag, which is the form that 0.10.0 uses.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum OnlyNodes {
@@ -72,7 +71,7 @@ impl From<ForgetScope> for OnlyNodes {
 pub struct ForgottenNodes {
     /// The number of nodes that were still expected; `None` if the gateway has no list of nodes.
     pub dismissed: Option<u64>,
-    /// The first [`Self::NAMES_MAX`] of their names. Gateways of 0.6.0 give none.
+    /// The first [`Self::NAMES_MAX`] of their names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<String>,
 }
@@ -94,27 +93,15 @@ impl ForgottenNodes {
 mod tests {
     use super::*;
 
-    /// The field as gateways of 0.6.0 read it.
-    #[derive(Deserialize)]
-    struct Released {
-        #[serde(default)]
-        only_nodes: bool,
-    }
-
     #[test]
-    fn gateway_of_0_6_reads_each_request_as_it_is_meant_or_not_at_all() {
-        for (scope, expected) in [
-            (ForgetScope::Region, Some(false)),
-            (ForgetScope::AbsentNodes, Some(true)),
-            (ForgetScope::Nodes(["old".to_owned()].into()), None),
+    fn each_scope_has_the_form_of_0_10() {
+        for (scope, json) in [
+            (ForgetScope::Region, "false"),
+            (ForgetScope::AbsentNodes, "true"),
+            (ForgetScope::Nodes(["old".to_owned()].into()), r#"["old"]"#),
         ] {
-            let region = "eu".parse().unwrap();
-            let query = ForgetQuery { region, scope, wants_effect: true, by: String::new() };
-            let json = serde_json::to_string(&query).unwrap();
-
-            let released = serde_json::from_str::<Released>(&json).ok();
-            assert_eq!(released.map(|query| query.only_nodes), expected);
-            assert_eq!(serde_json::from_str::<ForgetQuery>(&json).unwrap(), query);
+            assert_eq!(serde_json::to_string(&scope).unwrap(), json);
+            assert_eq!(serde_json::from_str::<ForgetScope>(json).unwrap(), scope);
         }
     }
 }

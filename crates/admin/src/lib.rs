@@ -4,19 +4,18 @@
 //! - [`Report`]: the state of a gateway, and each [`Fault`] that it shows.
 //! - [`audit`] and [`nodes`]: the audit log and the list of nodes, as gateways send them.
 //! - [`servers`]: the servers of a region's broker.
-//! - [`earlier`]: replies for commands of 0.1.0.
 //! - [`regions`]: the signed list of regions: signatures and files.
 //! - [`Client`]: a connection to a gateway's admin service.
 
 mod answer;
 pub mod audit;
 mod client;
-pub mod earlier;
 mod fault;
 mod forget;
 pub mod nodes;
 pub mod orders;
 pub mod regions;
+mod release;
 mod reload;
 mod report;
 mod rights;

@@ -82,15 +82,12 @@ table::topics! {
 }
 
 impl Topic {
-    /// Returns true if 0.1.0 knows the topic, and its reply can contain drop reasons.
+    /// Returns true if the reply can contain drop reasons. The query must then name its release.
     #[must_use]
-    pub const fn has_reasons(self) -> bool {
+    pub(crate) const fn has_reasons(self) -> bool {
         matches!(self, Self::Report | Self::Trace | Self::Requests | Self::Explain | Self::Audit)
     }
 }
-
-/// The answer of a gateway whose release does not know a topic.
-pub const UNKNOWN_TOPIC: &str = "unknown topic";
 
 /// Schema of a page of the list of nodes.
 pub const NODES_SCHEMA: &str = "antiphon.nodes-page.v1";

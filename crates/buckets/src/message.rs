@@ -72,7 +72,7 @@ pub(crate) struct Page {
     #[prost(btree_map = "string, fixed64", tag = "7")]
     pub(crate) listed: std::collections::BTreeMap<String, u64>,
     /// The last revision of the bucket after the entries were read. The head may be behind it, because
-    /// it comes from a watch. A home of 0.2.0 sends neither this field nor the next.
+    /// it comes from a watch.
     #[prost(uint64, optional, tag = "8")]
     pub(crate) last: Option<u64>,
     #[prost(uint32, tag = "9")]

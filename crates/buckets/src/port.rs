@@ -118,7 +118,7 @@ pub struct Stored {
 pub struct Version {
     /// The creation time that the home bucket reported, in nanoseconds since 1970-01-01 UTC. It can
     /// differ between servers and after restarts, so it orders nothing. It is part of the digests,
-    /// and gateways of 0.2.0 need it.
+    /// and of the versions in stored copies.
     pub created: u64,
     pub revision: u64,
     /// When the value was stored. A broker that has lost messages gives their revisions to others.

@@ -54,7 +54,7 @@ mod tls;
 mod transport;
 mod wire_sizes;
 
-pub use compress::{Compression, Compressor};
+pub use compress::Compressor;
 pub use config::LinkConfig;
 pub use dial_limit::{AddressPattern, DialLimit};
 pub(crate) use dial_limit::{HostPattern, unbracketed};

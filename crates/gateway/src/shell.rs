@@ -423,7 +423,7 @@ impl Shell {
                 self.audit.listens(ready);
             }
             Action::Answer { asked, topic, body } => return self.answer(asked, &topic, &body),
-            Action::Traced { asked, trace } => return Some(self.answers.traced(asked, &trace)),
+            Action::Traced { asked, trace } => return Some(answers::traced(asked, &trace)),
             Action::Answered { ticket, answer } => self.answers.end(ticket, answer),
             Action::AboutBucket { from, message } => self.buckets.deliver(from, message),
             Action::Stop => self.state.stopping = true,

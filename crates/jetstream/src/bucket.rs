@@ -317,7 +317,7 @@ fn copied(headers: &HeaderMap) -> Option<(Version, Span)> {
     words.next().filter(|format| *format == FORMAT)?;
     let mut number = || words.next()?.parse().ok();
     let version = Version { created: number()?, revision: number()?, time: number()? };
-    // A gateway of 0.2.0 writes no span. It keeps the keys that are older than the home bucket.
+    // A copy that 0.2.0 has stored has no span. It keeps the keys that are older than the home bucket.
     Some((
         version,
         Span { first: number().unwrap_or(0), last: number().unwrap_or(version.created) },

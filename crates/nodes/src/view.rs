@@ -24,13 +24,12 @@ pub struct NodesQuery {
     /// 1970-01-01 UTC.
     pub absent_since_secs: u64,
     /// The same as `absent_since_secs`, as a time before now. It takes precedence, because it does
-    /// not depend on the clock of the asking side. Gateways of 0.1.0 ignore it.
+    /// not depend on the clock of the asking side.
     pub absent_within_secs: Option<u64>,
     /// True if nodes that the region still knows are included, even if they left before that time.
-    /// Gateways of 0.6.0 ignore it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub with_known: bool,
-    /// Only the nodes with these names, unless it is empty. Gateways of 0.1.0 ignore it.
+    /// Only the nodes with these names, unless it is empty.
     pub names: BTreeSet<String>,
     /// Number of nodes in the answer. The gateway has a limit of its own.
     pub limit: Option<usize>,
@@ -70,7 +69,7 @@ pub struct NodesView {
     pub nodes: Vec<NodeView>,
     /// True if there are more nodes after these.
     pub more: bool,
-    /// The details, if they were requested. Gateways of 0.5.0 have none.
+    /// The details, if they were requested. Node lists that 0.5.0 has stored have none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub details: Option<ListDetails>,
 }
@@ -129,7 +128,7 @@ pub struct NodeView {
     /// True if several connections in the region have this name in one collective.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub duplicate: bool,
-    /// The details, if they were requested. Gateways of 0.5.0 have none.
+    /// The details, if they were requested. Node lists that 0.5.0 has stored have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub details: Option<NodeDetails>,
 }
@@ -138,7 +137,7 @@ pub struct NodeView {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NodeDetails {
-    /// The id of its server; empty if only a gateway of 0.5.0 has read it.
+    /// The id of its server; empty in a node list that 0.5.0 has stored.
     pub server_id: String,
     /// The index of its agents in [`ListDetails::agent_lists`]; `None` if they are unknown.
     #[serde(skip_serializing_if = "Option::is_none")]

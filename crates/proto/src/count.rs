@@ -14,8 +14,7 @@ use crate::{
     v1::{self, control_message, count::Body},
 };
 
-/// Puts a message into the field for its body. A gateway of 0.6.0 ignores an unknown field, but would
-/// reject a count with an unknown body.
+/// Puts a message into the field for its body. Gateways of 0.10.0 expect attendance in a field of its own.
 pub(crate) fn encode(message: &CountMessage) -> control_message::Body {
     match message.body {
         CountBody::Query(_) | CountBody::Report(_) => control_message::Body::Count(message.into()),

@@ -17,12 +17,11 @@ pub const PROTOCOL: u32 = 1;
 /// The oldest version of the link protocol that this gateway supports.
 pub const PROTOCOL_OLDEST: u32 = 1;
 /// The feature of gateways that read compressed batches. See `Batch` in the schema.
+/// All gateways have it, but those of 0.10.0 compress only for a peer that announces it.
 pub const BATCH_ZSTD: &str = "batch-zstd";
 /// The feature of gateways that keep the certificates of adverts. See `AdvertChain` in the schema.
-/// A peer without it runs 0.1.0.
+/// All gateways have it, but those of 0.10.0 refuse a peer that does not announce it.
 pub const ADVERT_CHAINS: &str = "advert-chains";
-/// The feature of gateways that read frames with several replies. Gateways of 0.2.0 require it.
-const GROUPED_REPLIES: &str = "grouped-replies";
 /// Length of a [`Token`], in bytes.
 pub const TOKEN_BYTES: usize = 16;
 
@@ -53,15 +52,8 @@ impl Greeting {
             hello,
             protocol: PROTOCOL,
             protocol_oldest: PROTOCOL_OLDEST,
-            features: BTreeSet::from(
-                [ADVERT_CHAINS, BATCH_ZSTD, GROUPED_REPLIES].map(str::to_owned),
-            ),
+            features: BTreeSet::from([ADVERT_CHAINS, BATCH_ZSTD].map(str::to_owned)),
         }
-    }
-
-    /// Returns true if both gateways have this feature.
-    pub fn shares(&self, other: &Self, feature: &str) -> bool {
-        self.features.contains(feature) && other.features.contains(feature)
     }
 
     /// Returns the newest version that both gateways support, if any.

@@ -273,7 +273,6 @@ impl Answers {
         let mut regions = BTreeMap::new();
         for Received { answer, .. } in self.latest.values() {
             let own = answer.region.as_deref().unwrap_or_default();
-            // A gateway of 0.6.0 has no part.
             let part = answer.attendance.get(own).unwrap_or(&Attendance::Unknown);
             let silent = self.silent_siblings().map(|sibling| match sibling.heard_ms {
                 Some(_) => &Attendance::Awaited,

@@ -68,7 +68,7 @@ pub struct ReachQuestion {
     /// The known nodes whose [`Tally`] is wanted, if the request is a discovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scope: Option<Scope>,
-    /// True if the answer may be compressed. Clients of 0.4.0 and 0.5.0 read only plain JSON.
+    /// True if the answer may be compressed. Gateways of 0.10.0 compress only on request.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reads_zlib: bool,
     /// True if the client would end its discovery once all nodes in the `scope` have answered.
@@ -102,7 +102,7 @@ pub struct ReachAnswer {
     pub sequence: u32,
     /// The name of the gateway that answers.
     pub gateway: String,
-    /// The region of the gateway. Gateways of 0.4.0 do not report it.
+    /// The region of the gateway.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
     /// True if the gateway takes requests from its broker. One that starts or drains does not.
@@ -126,13 +126,13 @@ pub struct ReachAnswer {
     /// The regions among these from which an export rule keeps the [`Intent`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excluded_regions: Vec<String>,
-    /// The reason for each of the other regions that does not get the request. Gateways of 0.6.0 give none.
+    /// The reason for each of the other regions that does not get the request.
     #[serde(default, skip_serializing_if = "is_default")]
     pub unasked: BTreeMap<String, Unasked>,
     /// The names in the question that stand for no region.
     pub unknown_federations: Vec<String>,
     /// The gateway's part for its own region, and the result for each region to which it has sent the
-    /// discovery. Empty unless the client wants it, and from gateways of 0.6.0.
+    /// discovery. Empty unless the client wants it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub attendance: BTreeMap<String, Attendance>,
 }
@@ -168,7 +168,7 @@ pub enum Unasked {
 pub struct Sibling {
     /// The name of the gateway.
     pub gateway: String,
-    /// Always false, and never read here. Clients of 0.4.0 and 0.5.0 reject an answer without it.
+    /// Always false, and never read here. Clients of 0.10.0 reject an answer without it.
     pub is_older: bool,
     /// The age of its last beacon; `None` if it has fallen silent.
     pub heard_ms: Option<u64>,
@@ -223,7 +223,7 @@ pub struct RegionReport {
     /// The reason, for people, why nodes or answers may be missing although the request arrived.
     #[serde(skip_serializing_if = "is_default")]
     pub doubt: Option<String>,
-    /// The count of its replies; `None` for actions, and if the client or its gateway is of 0.4.0.
+    /// The count of its replies; `None` for actions, and unless the client wants it.
     #[serde(skip_serializing_if = "is_default")]
     pub count: Option<Count>,
     /// The likely cause, for people, if the client has fewer replies than were counted.

@@ -81,7 +81,6 @@ GATE = [
     Step("test", Kind.NEEDS_QUIET, RUST_TESTS, (*FABRIC, QUICK_TESTS)),
     Step("test-real", Kind.NEEDS_QUIET, WORKSPACE | {Area.CLIENT_TESTS}, RUST_FABRIC),
     Step("test-upgrade", Kind.NEEDS_QUIET, WORKSPACE, (*RUST_FABRIC, PREVIOUS)),
-    Step("test-outdated", Kind.NEEDS_QUIET, WORKSPACE, (*RUST_FABRIC, PREVIOUS)),
     Step("test-regions", Kind.NEEDS_QUIET, WORKSPACE, RUST_FABRIC),
     Step("test-sites", Kind.NEEDS_QUIET, WORKSPACE, RUST_FABRIC),
     Step("soak-real", Kind.NEEDS_QUIET, WORKSPACE, RUST_FABRIC),

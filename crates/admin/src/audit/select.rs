@@ -19,13 +19,6 @@ pub enum Match<'a> {
 }
 
 impl AuditQuery {
-    /// Asks only for the events of this caller.
-    pub fn set_caller(&mut self, name: &str) {
-        let first = name.split('.').next().filter(|_| !name.contains('='));
-        self.caller = Some(first.unwrap_or(name).to_owned());
-        self.login = Some(name.to_owned());
-    }
-
     /// Returns the wanted caller.
     pub fn wanted_caller(&self) -> Option<&String> {
         self.login.as_ref().or(self.caller.as_ref())
@@ -146,9 +139,7 @@ mod tests {
     }
 
     fn of_caller(name: &str) -> AuditQuery {
-        let mut query = AuditQuery::default();
-        query.set_caller(name);
-        query
+        AuditQuery { caller: Some(name.to_owned()), ..AuditQuery::default() }
     }
 
     #[test]
@@ -169,7 +160,8 @@ mod tests {
             let event = AuditEvent::Request(Box::new(request(caller, AuditedTarget::All)));
             assert_eq!(of_caller(name).compare(&event), expected, "{name} and {caller}");
         }
-        assert_eq!(of_caller("ann.lee").caller.as_deref(), Some("ann"), "for gateways of 0.1.0");
+        let of_0_10 = AuditQuery { login: Some("ann.lee".to_owned()), ..of_caller("ann") };
+        assert_eq!(of_0_10.wanted_caller().unwrap(), "ann.lee");
     }
 
     #[test]

@@ -39,8 +39,6 @@ pub struct RegionsView {
     pub held: BTreeMap<Digest, BTreeSet<OperatorKey>>,
     /// The admissions that these entries replace. Only if the query names a region.
     pub replaced: BTreeSet<Digest>,
-    /// True if mergers make room in this gateway's list. Commands of 0.4.0 read this.
-    pub can_merge: bool,
     /// The entries, if the query asks for them.
     pub entries: Vec<SealedEntry>,
 }
@@ -56,10 +54,9 @@ pub struct Submitted {
     /// Results that are probably not intended, such as conflicts.
     pub warnings: Vec<String>,
     /// The gateways whose certificates would no longer be trusted, although the entries neither
-    /// remove nor revoke them, with the reason. Only if the entries are tried. Release 0.2.0 does not know.
+    /// remove nor revoke them, with the reason. Only if the entries are tried.
     pub distrusted: Option<BTreeMap<GatewayId, String>>,
     /// The gateways whose certificates the entries would revoke. Only if the entries are tried.
-    /// Release 0.3.0 does not know.
     pub revoked: Option<BTreeSet<GatewayId>>,
 }
 

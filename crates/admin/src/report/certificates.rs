@@ -88,7 +88,7 @@ pub struct OwnCertificate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unverified: Option<String>,
     /// The CAs above it that the gateway's files contain, beginning with its issuer. Empty if they
-    /// contain none, and from gateways of 0.1.0.
+    /// contain none, and in archives of 0.1.0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub issuers: Vec<AuthorityFacts>,
     /// The CAs in the `ca` file beside it. Only for the admin port and vouching: the others are in

@@ -28,7 +28,7 @@ pub struct RegionsFacts {
     pub conflicts: BTreeSet<RegionId>,
     /// The regions with entries that too few of today's keys have signed.
     pub unsigned: BTreeSet<RegionId>,
-    /// The regions whose revocations use much of their room; `None` from gateways of 0.3.0.
+    /// The regions whose revocations use much of their room; `None` in archives of 0.3.0.
     pub crowded: Option<BTreeMap<RegionId, Room>>,
     /// The reason why the list cannot be stored.
     pub not_stored: Option<String>,
@@ -41,7 +41,7 @@ pub struct RegionsFacts {
     /// The regions whose callers are not vouched for because of their name, with the reason.
     pub unvouched: BTreeMap<RegionId, String>,
     /// True if the gateway carries nothing because its own region has lapsed. `exclusion` does not
-    /// have this reason, because commands of 0.2.0 could not read it.
+    /// have this reason, because commands of 0.10.0 could not read it.
     pub lapsed: bool,
     /// The siblings that have sent entries which this gateway cannot accept, with their regions.
     pub disputes: BTreeMap<GatewayId, BTreeSet<RegionId>>,

@@ -72,8 +72,8 @@ pub struct Settings {
     pub common_name: bool,
     /// True if this gateway carries traffic between other regions.
     pub transit: bool,
-    /// `[transit] trust`: regions whose unsigned messages are accepted. Only gateways of 0.2.0
-    /// report them.
+    /// `[transit] trust`: regions whose unsigned messages are accepted. Only archives of 0.2.0
+    /// have them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transit_trust: Option<BTreeSet<RegionId>>,
     /// `[broker] joined`: `all`, `none`, or the regions whose brokers may be joined with ours.

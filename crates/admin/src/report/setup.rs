@@ -38,7 +38,7 @@ impl Settings {
     /// Returns the way in which the gateway was set up.
     #[must_use]
     pub fn setup(&self) -> Setup {
-        // Gateways of 0.4.0 do not report it. There, named hosts are the sign of the installer.
+        // Archives of 0.4.0 lack it. There, named hosts are the sign of the installer.
         let likely = if self.named_hosts.is_empty() { Setup::Manual } else { Setup::Installer };
         self.setup.unwrap_or(likely)
     }

@@ -67,7 +67,7 @@ pub struct DialFacts {
     pub refused: bool,
     /// The reason, for people.
     pub reason: String,
-    /// The reason, for programs. Gateways of 0.4.0 do not report it.
+    /// The reason, for programs. Archives of 0.4.0 lack it.
     #[serde(default, skip_serializing_if = "DialCause::is_other")]
     pub cause: DialCause,
     /// Number of failures in a row.

@@ -70,7 +70,7 @@ pub(super) struct Answer {
 
 impl Answer {
     /// Returns true if the consent names the creation time of the home bucket, which may then
-    /// overwrite anything. Gateways of 0.2.0 advise that time, in whole seconds.
+    /// overwrite anything. A `gateway.toml` from 0.2.0 may have that time in whole seconds.
     pub(super) fn names_home(&self) -> bool {
         let created = self.head.created;
         self.replace == Some(created) || self.replace == Some(created - created % 1_000_000_000)

@@ -41,17 +41,10 @@ pub(super) struct FailedDial<'a> {
     pub(super) from: &'a str,
     /// The subject of the CA of its certificate; empty if it is not known.
     pub(super) ca: &'a str,
-    /// True if a host name identifies its region, and not a URI.
-    pub(super) by_host_name: bool,
     /// The source of its trust in other gateways.
     pub(super) trust: Trust,
     pub(super) endpoint: &'a str,
     pub(super) reason: &'a str,
-}
-
-/// Returns true if `[identity] names` has an entry for the gateway's own region.
-pub(super) fn is_named_by_host(settings: &Settings, region: &RegionId) -> bool {
-    settings.named_regions.contains(region)
 }
 
 /// Returns the advice for a failed dial in a report, if the reason shows more than that the other
@@ -64,7 +57,6 @@ pub(super) fn of_dial(report: &Report, dial: &DialFacts) -> Option<Advice> {
     let failed = FailedDial {
         from: report.core.gateway.as_str(),
         ca: &report.daemon.certificate.issuer,
-        by_host_name: is_named_by_host(&report.daemon.settings, &report.core.region),
         trust: Trust::of(report),
         endpoint: &dial.endpoint,
         reason: &dial.reason,
@@ -179,11 +171,7 @@ impl FailedDial<'_> {
         };
         let advice = advice.value(self.from).words(", to [link] tls.ca or [identity] cas of ");
         let advice = advice.words("the gateway at ").value(self.endpoint);
-        let advice = advice.words(", whose log has the exact reason");
-        if self.by_host_name {
-            return advice.words("; if it runs 0.1.0, upgrade it to 0.2.0 first");
-        }
-        advice
+        advice.words(", whose log has the exact reason")
     }
 }
 
@@ -248,8 +236,7 @@ mod tests {
         for reason in [&rejected, "untrusted: its issuer is unknown", "unknown-region: gw"] {
             let advice = |trust| {
                 let (from, endpoint) = ("eu-1", "us-1:7440");
-                let dial =
-                    FailedDial { from, ca: "", by_host_name: false, trust, endpoint, reason };
+                let dial = FailedDial { from, ca: "", trust, endpoint, reason };
                 dial.advice().unwrap().to_string()
             };
             assert!(advice(Trust::Configured).contains("[identity]"), "{reason}");
@@ -262,7 +249,6 @@ mod tests {
         let dial = FailedDial {
             from: "eu-1",
             ca: "",
-            by_host_name: true,
             trust: Trust::Configured,
             endpoint: "us-1:7440",
             reason: &format!(

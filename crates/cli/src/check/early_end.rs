@@ -75,7 +75,8 @@ fn unmonitored(region: &str, reports: &[&Report]) -> Option<String> {
     Some(format!("region {region} has an unread server: {}", human::reason(&interest.problem)))
 }
 
-/// Describes the gateways of a region that cannot check who has got a discovery.
+/// Describes the gateways of a region that cannot check who has got a discovery. Only archives of
+/// 0.6.0 have such reports.
 fn outdated(region: &str, reports: &[&Report]) -> Option<String> {
     let earlier = reports.iter().filter(|report| report.daemon.version.starts_with("0.6."));
     let names = coverage::names(earlier.map(|report| &report.core.gateway))?;

@@ -119,7 +119,7 @@ impl Known<'_> {
         let copy = self.copy_of(halt);
         let is_lifting = move |view: &&&OrderView| match copy {
             Some(OrderView { lifted_by: Some(lift), .. }) => lift.id.region == view.region,
-            // Gateways before 0.4.0 do not report the lift.
+            // Archives before 0.4.0 lack the lift.
             Some(copy) => copy.followed && view.followed && !view.order.is_stop,
             None => false,
         };

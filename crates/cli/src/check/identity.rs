@@ -278,7 +278,7 @@ fn refusals(evidence: &Evidence, of: fn(&str) -> bool) -> Outcome {
         let lately = report.daemon.troubles.refusals.iter();
         lately
             .filter(|refusal| is_recent(report, refusal.last, LAST_HOUR))
-            // A setup that took too long shows a bad line, not a bad certificate. Gateways of 0.1.0
+            // A setup that took too long shows a bad line, not a bad certificate. Archives of 0.1.0
             // also list health checks, which present none.
             .filter(|refusal| refusal.kind != "no-client-certificate")
             .filter(|refusal| !refusal.kind.ends_with("-timeout"))

@@ -71,7 +71,7 @@ fn listed(report: &Report) -> BTreeMap<Key<'_>, u64> {
     counts
 }
 
-/// Returns the number of all recent drops of a gateway. Gateways of 0.1.0 count only those of the
+/// Returns the number of all recent drops of a gateway. Archives of 0.1.0 count only those of the
 /// last minute, so their examples may show more.
 pub(super) fn counted(report: &Report) -> BTreeMap<Key<'_>, u64> {
     let mut counts = listed(report);
@@ -134,7 +134,7 @@ pub(super) fn recently(evidence: &Evidence) -> Outcome {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Period {
     Recent,
-    /// Gateways of 0.4.0 have only their totals.
+    /// Archives of 0.4.0 have only the totals.
     SinceStart,
 }
 

@@ -26,7 +26,6 @@ pub(super) fn set(document: &mut DocumentMut, percent: Option<u8>) {
     }
     let Some(section) = table_mut(document, &["nodes"]) else { return };
     section.remove("may_lose");
-    // After a downgrade, 0.5.0 would reject even an empty section.
     if section.is_empty() {
         document.remove("nodes");
     }

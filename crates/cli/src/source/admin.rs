@@ -284,8 +284,8 @@ impl AdminConnection {
 
     /// Waits until the gateway no longer answers. Its admin service ends with the process.
     ///
-    /// Returns the result of its drain, if its release reports one.
-    pub async fn gone(&mut self) -> Result<Option<DrainEnd>, AdminError> {
+    /// Returns the result of its drain.
+    pub async fn gone(&mut self) -> Result<DrainEnd, AdminError> {
         let end = self.client.drained().await;
         while self.client.is_answering().await {
             sleep(POLL).await;

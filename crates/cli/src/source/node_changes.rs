@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use antiphon_admin::{Answer, Report, UNKNOWN_TOPIC};
+use antiphon_admin::{Answer, Report};
 use antiphon_core::{GatewayId, NodeChangesQuery, NodeChangesView, RegionId};
 use antiphon_wire::Identity;
 
@@ -46,9 +46,6 @@ impl NodeChanges {
             }
         }
         answers.sort_by(|answer, other| answer.gateway.cmp(&other.gateway));
-        for gateway in silent.iter_mut().filter(|gateway| gateway.reason == UNKNOWN_TOPIC) {
-            gateway.reason = "its release does not remember events".to_owned();
-        }
         super::absence::excuse(&mut silent, &report.core);
         silent.extend(stopped(report, self.region.as_ref()));
         Ok((answers, silent))

@@ -5,10 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::{
-    UNKNOWN_TOPIC,
-    nodes::{NodeState, NodeView, NodesQuery, NodesView},
-};
+use antiphon_admin::nodes::{NodeState, NodeView, NodesQuery, NodesView};
 use antiphon_core::{GatewayId, RegionId, RegionView, Snapshot};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -248,11 +245,7 @@ async fn of_gateway(
     let mut pages = Pages::default();
     loop {
         let answer = asked.ask(target, &wanted, patience).await;
-        let page = match answer.map_err(|failure| failure.to_string())? {
-            Ok(answer) => answer.content,
-            Err(why) if why == UNKNOWN_TOPIC => return Err("its release lists no nodes".to_owned()),
-            Err(why) => return Err(why),
-        };
+        let page = answer.map_err(|failure| failure.to_string())??.content;
         let (read, problem) = (page.read_secs, clean_line(&page.problem).into_owned());
         if read == 0 && problem.is_empty() {
             return Ok(None);

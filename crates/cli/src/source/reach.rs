@@ -7,7 +7,7 @@ use antiphon_admin::{AdvertQuery, Report, usable_gateways};
 use antiphon_client::{MissingRegion, ReachQuery};
 use antiphon_core::{
     CandidateView, DropReason, ExplainQuery, Explanation, NextStep, RegionId, RegionView,
-    Rejection, Release, Snapshot,
+    Rejection, Snapshot,
 };
 use futures_util::{StreamExt, stream};
 use tokio::time::timeout;
@@ -53,10 +53,7 @@ pub(crate) fn answers_clients(
     query: &ReachQuery,
 ) -> Option<bool> {
     let Report { core, daemon, .. } = report;
-    let is_mute = daemon.is_denied_clients || !Release::answers_clients(&daemon.version);
-    let has_older = usable_gateways(core)
-        .any(|member| member.region == *from && !Release::answers_clients(&member.version));
-    if has_older || (is_mute && core.region == *from) {
+    if daemon.is_denied_clients && core.region == *from {
         return Some(false);
     }
     query.region.as_ref()?.eq_ignore_ascii_case(core.region.as_str()).then_some(true)
@@ -138,8 +135,7 @@ enum Fate {
 
 /// Returns true if a region is expected, and may have nodes in the collective.
 fn may_have_nodes(core: &Snapshot, view: &RegionView, collective: &str) -> bool {
-    // A gateway does not know the collectives of a region that was lost before it started, and those
-    // of 0.1.0 forget them.
+    // A gateway does not know the collectives of a region that was lost before it started.
     let is_gone = view.usable == 0 || view.is_lost();
     let is_forgotten = is_gone && view.collectives.is_empty() && view.observed.is_empty();
     let is_empty = core.hints.iter().any(|hints| {

@@ -329,7 +329,7 @@ pub enum Alarm {
         region: RegionId,
     },
     /// Messages of a region arrived through a third region without a signature and were accepted,
-    /// because one of the gateways involved does not sign. Only gateways of 0.2.0 report this.
+    /// because one of the gateways involved does not sign. Only archives of 0.2.0 have this.
     OriginUnsigned {
         /// The region.
         region: RegionId,

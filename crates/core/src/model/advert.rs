@@ -45,8 +45,8 @@ pub struct AdvertDraft {
     pub region: RegionId,
     /// The version of the advert.
     pub stamp: Stamp,
-    /// The time when the advert was made, by the gateway's wall clock. `None` from early builds of
-    /// 0.1.0.
+    /// The time when the advert was made, by the gateway's wall clock. `None` in recordings of
+    /// 0.1.0, and in the adverts of such gateways, which are refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub made: Option<Duration>,
     /// The content.
@@ -114,12 +114,12 @@ pub struct Topology {
     /// route too.
     #[serde(default)]
     pub transit_ruled: bool,
-    /// The public key for what its region sends through other regions. `None` from early builds of
-    /// 0.1.0.
+    /// The public key for what its region sends through other regions. `None` in recordings of
+    /// 0.1.0, and in the adverts of such gateways, which are refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin_key: Option<OriginKey>,
-    /// True if it can read frames with several replies. All gateways can, but those of 0.2.0 create
-    /// such frames only while all advertise it.
+    /// True if it can read frames with several replies. All gateways can. The field stays because
+    /// the digests in recordings cover it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub grouped_replies: bool,
     /// Its open links with their costs. A link is used only if both ends advertise it. A link that
@@ -134,7 +134,7 @@ pub struct Topology {
     /// The regions that may carry messages from and to its region.
     #[serde(default, skip_serializing_if = "Carriers::is_all")]
     pub carriers: Carriers,
-    /// Its address and its release; `None` from 0.1.0.
+    /// Its address and its release; `None` in recordings and refused adverts of 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub presence: Option<Presence>,
     /// True if links with spokes may be missing here. [`AdvertContent::SpokeLinks`] has them.
@@ -185,15 +185,14 @@ impl Topology {
 pub struct Offer {
     /// The exported collectives.
     pub collectives: BTreeSet<Collective>,
-    /// The events that the region wants from others. Without it, 0.2.0 sends none this way.
+    /// The events that the region wants from others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<WantedEvents>,
     /// The collectives that the gateway would export, but only observes. Requests of other regions
     /// are not accepted for them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub observed: BTreeSet<Collective>,
-    /// The buckets that the gateway copies. Without it, 0.2.0 sends no messages about buckets this
-    /// way.
+    /// The buckets that the gateway copies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub buckets: Option<CopiedBuckets>,
 }

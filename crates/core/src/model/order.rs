@@ -344,7 +344,7 @@ pub struct OrderView {
     /// True if our policy follows that region for this target.
     pub followed: bool,
     /// True if the order stops something here: it is a stop, its region is followed, and no order
-    /// has ended it. Gateways before 0.4.0 mark only the newest such order with a target.
+    /// has ended it. Archives before 0.4.0 mark only the newest such order with a target.
     pub holds: bool,
     /// True if only this gateway applies the halt, because it had no link with another region for
     /// [`LIFT_KEPT`], and other gateways may have forgotten a lift.

@@ -1,11 +1,12 @@
-//! The releases that can be in one fabric: this one, and the one before it.
+//! The releases of gateways.
 
 use serde::{Deserialize, Serialize};
 
-/// The release that a simulated gateway advertises.
+/// The release that a simulated gateway advertises. Only its version string differs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Release {
-    /// The release before this one. Scenarios that name an older release mean this one.
+    /// The release that stored scenarios name, and that the swarm draws. Without that draw, each
+    /// seed would give another scenario.
     #[serde(rename = "0.6.0", alias = "0.5.0", alias = "0.4.0", alias = "0.3.0", alias = "0.2.0")]
     V0_6,
     /// This release, or a newer one.
@@ -18,26 +19,14 @@ impl Release {
     /// Returns true if gateways with this version are too old for a link.
     #[must_use]
     pub fn is_refused(version: &str) -> bool {
-        is_before_0_4(version) || ["0.4.", "0.5."].iter().any(|older| version.starts_with(older))
+        is_before(7, version)
     }
 
-    /// Returns true if a gateway with this version answers the questions of clients.
-    #[must_use]
-    pub fn answers_clients(version: &str) -> bool {
-        !is_before_0_4(version)
-    }
-
-    /// Returns true if a gateway with this version reports each halt in force, and those that an order
-    /// has ended. Earlier ones mark only the newest halt of a subject.
+    /// Returns true if a report with this version has each halt in force. Reports in older archives
+    /// mark only the newest halt of a subject.
     #[must_use]
     pub fn reports_each_halt(version: &str) -> bool {
-        !is_before_0_4(version)
-    }
-
-    /// Returns true if a gateway with this version can dismiss single nodes.
-    #[must_use]
-    pub fn forgets_named_nodes(version: &str) -> bool {
-        !Self::is_refused(version) && !version.starts_with("0.6.")
+        !is_before(4, version)
     }
 
     /// Returns the version that a gateway of this release advertises.
@@ -50,6 +39,22 @@ impl Release {
     }
 }
 
-fn is_before_0_4(version: &str) -> bool {
-    ["0.1.", "0.2.", "0.3."].iter().any(|older| version.starts_with(older))
+/// Returns true if a version is that of a release before `0.minor.0`.
+fn is_before(minor: u8, version: &str) -> bool {
+    (1..minor).any(|older| version.starts_with(&format!("0.{older}.")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_releases_before_0_7_are_refused() {
+        for version in ["0.1.0", "0.5.0", "0.6.0", "0.6.1-rc.1"] {
+            assert!(Release::is_refused(version), "{version}");
+        }
+        for version in ["0.7.0", "0.10.0", "0.60.0", "1.0.0", Release::Current.version()] {
+            assert!(!Release::is_refused(version), "{version}");
+        }
+    }
 }

@@ -319,7 +319,7 @@ pub struct MemberView {
     /// its links.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub observes: bool,
-    /// True if its address is known, and it has not been lost. Commands of 0.2.0 need this field.
+    /// True if its address is known, and it has not been lost. Commands of 0.10.0 need this field.
     #[serde(rename = "gossip")]
     pub is_member: bool,
     /// The source of its address; `None` if no source reports it now, and in reports of 0.2.0.
@@ -500,7 +500,7 @@ pub struct DropView {
     /// The number of messages in the last minute.
     #[serde(default)]
     pub recent: u64,
-    /// The number of messages in the last five minutes. Gateways of 0.1.0 report 0.
+    /// The number of messages in the last five minutes. It is 0 in archives of 0.1.0.
     #[serde(default)]
     pub last_five_minutes: u64,
     /// The part of `count` from before the destination's first link; 0 while the gateway waits for

@@ -35,7 +35,7 @@ async fn a_flood_displaces_no_other_request_and_raises_the_alarm() {
     let all = log.page(query.clone()).await.unwrap().lines;
     let is_summary = |line: &&AuditLine| matches!(line.event, AuditEvent::Overflow { .. });
     assert_eq!(all.iter().filter(is_summary).count(), 1);
-    query.set_caller("alice");
+    query.caller = Some("alice".to_owned());
     let page = log.page(query).await.unwrap();
     let ids = page.lines.iter().filter_map(|line| Some(line.event.request()?.request.as_str()));
     assert_eq!(ids.collect::<Vec<_>>(), ["after", "before"]);

@@ -54,6 +54,7 @@ pub(super) fn read(root: &Table<'_>, teams: Teams, core: &mut Core) {
 
     let transit = root.section("transit");
     transit.flag("allow").assign(&mut core.transit);
+    // A `gateway.toml` from 0.2.0 may have this key.
     if transit.each::<RegionId, Vec<_>>("trust").optional().is_some() {
         transit.warn("trust", "has no effect, because all gateways sign their messages: remove it");
     }

@@ -22,7 +22,6 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{
-    compress::Compression,
     context::LinkContext,
     established::{ControlSide, DataSide, EstablishedLink},
     hello_check::accept_hello,
@@ -130,7 +129,6 @@ impl Acceptor {
             identity: self.peer.clone(),
             joined,
             queue: data_queue,
-            compression: Compression::between(&context.own, &peer),
             control: Arc::clone(&self.wire),
         })?;
         let hello = Some(v1::Hello { padding, ..(&context.own).into() });
@@ -161,7 +159,7 @@ impl Acceptor {
     ) -> Result<DataOutbox, SetupError> {
         let token = Token::try_from(&hello.token)
             .map_err(|error| SetupError::refused("unknown-token", error.to_string()))?;
-        let Pending { joined, queue, compression, control, .. } =
+        let Pending { joined, queue, control, .. } =
             self.context.pending.take(token, &self.peer)?;
         let meter = Arc::new(Meter::new(control, Arc::clone(&self.wire)));
         let welcome = data_message::Body::Welcome(v1::DataWelcome {});
@@ -169,7 +167,6 @@ impl Acceptor {
             welcome,
             queue,
             (&self.context.config, &self.context.notary),
-            compression,
             Arc::clone(&meter),
         );
         let stop_on_drop = self.stop.clone().drop_guard();
@@ -177,7 +174,6 @@ impl Acceptor {
             .send(DataSide {
                 inbound,
                 meter,
-                compression,
                 certificates: self.certificates.clone(),
                 stop_on_drop,
             })

@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use antiphon_proto::{
-    BATCH_ZSTD, Greeting, OutgoingFrame,
+    OutgoingFrame,
     v1::{Batch, WindowMark},
 };
 use bytes::Bytes;
@@ -33,22 +33,6 @@ const FRAMES_BYTES_MIN: usize = 96;
 const PAUSE_MAX: u32 = 64;
 /// Limit for the capacity of a buffer that is kept for the next batch, in bytes.
 const BUFFER_BYTES_MAX: usize = 2 << 20;
-
-/// The compression of a link's batches.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Compression {
-    /// None, because at least one of the gateways does not support it.
-    Off,
-    /// zstd, which both gateways support.
-    Zstd,
-}
-
-impl Compression {
-    /// Returns the compression that both gateways support.
-    pub(crate) fn between(own: &Greeting, peer: &Greeting) -> Self {
-        if own.shares(peer, BATCH_ZSTD) { Self::Zstd } else { Self::Off }
-    }
-}
 
 /// The effort that zstd makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -233,7 +217,7 @@ impl Pressure {
 }
 
 /// Returns a batch that contains the frames as they are.
-pub(super) fn uncompressed(frames: Vec<OutgoingFrame>) -> Batch {
+fn uncompressed(frames: Vec<OutgoingFrame>) -> Batch {
     let frames = frames.into_iter().map(OutgoingFrame::into_message).collect();
     Batch { frames, ..Batch::default() }
 }

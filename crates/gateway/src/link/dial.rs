@@ -16,7 +16,6 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Response, Status, Streaming};
 
 use super::{
-    compress::Compression,
     context::LinkContext,
     established::{ControlSide, DataSide, EstablishedLink},
     hello_check::{accept_answer, accept_hello},
@@ -260,20 +259,14 @@ async fn data(
     let client = http2::connect(io, bytes_max, &context.tasks, stop).await;
     let mut client = client.map_err(|error| wire.failure().unwrap_or(error))?;
     let meter = Arc::new(Meter::new(Arc::clone(&greeted.wire), Arc::clone(&wire)));
-    let compression = Compression::between(&context.own, &greeted.peer);
     let hello = data_message::Body::Hello(v1::DataHello { token: greeted.token.clone() });
-    let outbox = DataOutbox::new(
-        hello,
-        queue,
-        (&context.config, &context.notary),
-        compression,
-        Arc::clone(&meter),
-    );
+    let outbox =
+        DataOutbox::new(hello, queue, (&context.config, &context.notary), Arc::clone(&meter));
     let (answer, inbound) = first(client.data(outbox), &wire).await?;
     match answer {
         DataMessage { body: Some(data_message::Body::Welcome(v1::DataWelcome {})) } => {
             let certificates = greeted.certificates.clone().join(certificates);
-            Ok(DataSide { inbound, meter, compression, certificates, stop_on_drop })
+            Ok(DataSide { inbound, meter, certificates, stop_on_drop })
         }
         DataMessage { body: Some(data_message::Body::Refusal(refusal)) } => {
             Err(SetupError::from_peer(&refusal))

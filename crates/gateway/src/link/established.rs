@@ -12,7 +12,6 @@ use tokio_util::sync::DropGuard;
 use tonic::Streaming;
 
 use super::{
-    compress::Compression,
     context::LinkContext,
     expand::Expander,
     outbox::{ControlItem, DataItem},
@@ -45,7 +44,6 @@ pub(crate) struct ControlSide {
 pub(crate) struct DataSide {
     pub(crate) inbound: Streaming<DataMessage>,
     pub(crate) meter: Arc<Meter>,
-    pub(crate) compression: Compression,
     /// The peer's certificates, and when the first certificate of either side expires.
     pub(crate) certificates: PeerCertificates,
     /// Ends the connection when dropped.
@@ -71,7 +69,7 @@ impl EstablishedLink {
         context.events.control(LinkEvent::Up { link, peer, dialed, certificates, address }).await;
 
         let reader = Reader { link, context: &context, meter: &data.meter };
-        let expander = Expander::new(data.compression, context.config.message_bytes_max);
+        let expander = Expander::new(context.config.message_bytes_max);
         let mut ended = pin!(reader.read(control.inbound, data.inbound, expander));
         let reason = tokio::select! {
             reason = &mut ended => reason,

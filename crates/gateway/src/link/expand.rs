@@ -6,7 +6,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use zstd_safe::{DCtx, DParameter, InBuffer, OutBuffer};
 
-use super::compress::{Compression, WINDOW_LOG};
+use super::compress::WINDOW_LOG;
 
 /// Limit for the bytes that packing may add to its input.
 const PACKING_BYTES_MAX: usize = 10;
@@ -16,9 +16,6 @@ const PACKING_BYTES_MAX: usize = 10;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ExpandError {
-    /// The greetings did not agree on compression.
-    #[error("compressed, but the gateways did not agree on compression")]
-    NotAgreed,
     /// The batch that begins the stream is missing.
     #[error("continues a zstd stream that was never started")]
     NoWindow,
@@ -45,7 +42,6 @@ pub enum ExpandError {
 /// The expander for one direction of a link. Its window takes some 700 KiB, and exists until the
 /// sender ends it.
 pub struct Expander {
-    compression: Compression,
     /// Limit for the frames of one batch, in bytes.
     bytes_max: usize,
     context: Option<DCtx<'static>>,
@@ -53,8 +49,8 @@ pub struct Expander {
 
 impl Expander {
     /// Creates an expander that rejects batches of more than `bytes_max` bytes.
-    pub fn new(compression: Compression, bytes_max: usize) -> Self {
-        Self { compression, bytes_max, context: None }
+    pub fn new(bytes_max: usize) -> Self {
+        Self { bytes_max, context: None }
     }
 
     /// Returns the frames of a batch. Each is decoded when the iterator reaches it.
@@ -65,9 +61,6 @@ impl Expander {
         }
         if batch.compressed.is_empty() {
             return Ok(Frames::Plain(batch.frames.into_iter()));
-        }
-        if self.compression == Compression::Off {
-            return Err(ExpandError::NotAgreed);
         }
         if mark == WindowMark::Begins {
             self.context = Some(new_context()?);

@@ -22,11 +22,7 @@ use tokio::{
 };
 
 use super::{
-    chains::SentChains,
-    compress::{Compression, Compressor, uncompressed},
-    config::LinkConfig,
-    port::Notary,
-    stats::Meter,
+    chains::SentChains, compress::Compressor, config::LinkConfig, port::Notary, stats::Meter,
 };
 
 /// An item in the queue of a control connection.
@@ -122,7 +118,7 @@ pub(crate) struct DataOutbox {
     buffer: Vec<DataItem>,
     frames_max: usize,
     bytes_max: usize,
-    compressor: Option<Compressor>,
+    compressor: Compressor,
     /// A timer for the time at which the compressor's window may have been idle for too long.
     idle: Option<Pin<Box<Sleep>>>,
     meter: Arc<Meter>,
@@ -134,7 +130,6 @@ impl DataOutbox {
         greeting: data_message::Body,
         queue: mpsc::Receiver<DataItem>,
         (config, notary): (&LinkConfig, &Arc<dyn Notary>),
-        compression: Compression,
         meter: Arc<Meter>,
     ) -> Self {
         Self {
@@ -145,7 +140,7 @@ impl DataOutbox {
             buffer: Vec::new(),
             frames_max: config.batch_frames_max,
             bytes_max: config.batch_bytes_max,
-            compressor: (compression == Compression::Zstd).then(Compressor::default),
+            compressor: Compressor::default(),
             idle: None,
             meter,
             notary: Arc::clone(notary),
@@ -187,12 +182,9 @@ impl DataOutbox {
         }
         self.meter.sent(frames.len() as u64);
         let full = self.left.is_some() || frames.len() == self.frames_max;
-        let Some(compressor) = &mut self.compressor else {
-            return Some(data_message::Body::Batch(uncompressed(frames)));
-        };
         let (epoch, last) = frames.last()?.position();
         let plain_bytes = frames.iter().map(OutgoingFrame::weight).sum();
-        let batch = compressor.batch(frames, full);
+        let batch = self.compressor.batch(frames, full);
         let wire_bytes = batch.encoded_len() as u64;
         self.meter.wire_sizes.add(Compressed { epoch, next: last + 1, plain_bytes, wire_bytes });
         Some(data_message::Body::Batch(batch))
@@ -200,9 +192,8 @@ impl DataOutbox {
 
     /// Ends the compressor's window if it has been idle for too long. Pending otherwise.
     fn poll_idle(&mut self, cx: &mut Context<'_>) -> Poll<v1::Batch> {
-        let Some(compressor) = &mut self.compressor else { return Poll::Pending };
         loop {
-            let Some(at) = compressor.idle_at() else {
+            let Some(at) = self.compressor.idle_at() else {
                 self.idle = None;
                 return Poll::Pending;
             };
@@ -210,7 +201,7 @@ impl DataOutbox {
             ready!(sleep.as_mut().poll(cx));
             if at <= Instant::now() {
                 self.idle = None;
-                return Poll::Ready(compressor.end());
+                return Poll::Ready(self.compressor.end());
             }
             // Batches were sent in the meantime.
             sleep.as_mut().reset(at);

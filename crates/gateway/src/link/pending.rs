@@ -10,10 +10,7 @@ use antiphon_proto::Token;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use tokio::sync::{mpsc, oneshot};
 
-use super::{
-    compress::Compression, established::DataSide, outbox::DataItem, setup_error::SetupError,
-    stream::WireState,
-};
+use super::{established::DataSide, outbox::DataItem, setup_error::SetupError, stream::WireState};
 
 /// The waiting control connections, by token.
 pub(crate) struct PendingLinks {
@@ -29,8 +26,6 @@ pub(crate) struct Pending {
     pub(crate) joined: oneshot::Sender<DataSide>,
     /// The queue of the data connection to come.
     pub(crate) queue: mpsc::Receiver<DataItem>,
-    /// The compression on which the hellos agreed.
-    pub(crate) compression: Compression,
     /// Traffic counters of the control connection.
     pub(crate) control: Arc<WireState>,
 }

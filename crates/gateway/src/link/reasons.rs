@@ -9,8 +9,7 @@ use antiphon_admin::DialCause;
 use antiphon_identity::{Credentials, Date, IdentityError, Purpose, UnixTime};
 use rustls::AlertDescription;
 
-/// The peer does not know the CA or the fabric of our certificate. A gateway of 0.1.0 sends the
-/// same alert for a host name that it does not know.
+/// The peer does not know the CA or the fabric of our certificate.
 pub const CERTIFICATE_REJECTED: &str = "it does not accept our certificate";
 /// The peer trusts our CA, but no name in our certificate identifies a region there.
 pub const NAME_REJECTED: &str = antiphon_admin::DialFacts::NAME_REJECTED;

@@ -10,8 +10,8 @@ mod sudo;
 use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
 
 use antiphon_admin::{
-    ForgetScope, Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier::Earlier,
-    orders::OrderWithTerms, regions::ListFile,
+    ForgetScope, Purpose, Question, ReloadQuery, Right, Rights, Topic, orders::OrderWithTerms,
+    regions::ListFile,
 };
 use antiphon_core::{
     AskFailure, DrainEnd, DrainStart, FOREVER, OrderError, OrderGiven, OrderTerms, RequestsQuery,
@@ -199,7 +199,7 @@ impl Service {
         let query = read(body)?;
         let reply = self.shell.call(move |shell| answer(shell, &query)).await.map_err(gone)?;
         let reply = reply.map_err(Status::invalid_argument)?;
-        to_json_for(Earlier::of_query(body), &reply)
+        to_json(&reply)
     }
 }
 
@@ -211,7 +211,7 @@ impl Admin for Service {
     ) -> Result<Response<SnapshotReply>, Status> {
         authorize(&request, Topic::Report.right())?;
         let report = self.shell.report().await.map_err(gone)?;
-        let json = to_json_for(Earlier::of(&request.get_ref().release), &*report)?;
+        let json = to_json(&*report)?;
         Ok(Response::new(SnapshotReply { json }))
     }
 
@@ -429,14 +429,6 @@ fn to_json(answer: &impl Serialize) -> Result<Bytes, Status> {
         Status::internal("cannot write the answer as JSON")
     })?;
     Ok(json.into())
-}
-
-/// Returns an answer in the form that the command can read, even one of an earlier release.
-fn to_json_for(earlier: Option<Earlier>, answer: &impl Serialize) -> Result<Bytes, Status> {
-    let Some(earlier) = earlier else { return to_json(answer) };
-    let mut answer = read(&to_json(answer)?)?;
-    earlier.translate(&mut answer);
-    to_json(&answer)
 }
 
 fn gone(gone: ShellGone) -> Status {

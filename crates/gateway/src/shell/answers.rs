@@ -6,17 +6,12 @@ mod forget;
 mod packing;
 mod shares;
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use antiphon_admin::{
     Answer, AnyQuestion, EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA,
-    ReloadQuery, Report, Topic, TraceQuery, UNKNOWN_TOPIC,
+    ReloadQuery, Report, Topic, TraceQuery,
     audit::AuditQuery,
-    earlier::Earlier,
     nodes::NodesQuery,
     orders::EFFECTS_SCHEMA,
     regions::REGIONS_SCHEMA,
@@ -36,10 +31,7 @@ use tokio::sync::{
 pub(super) use self::packing::unpack;
 use self::{
     folders::Folders,
-    packing::{
-        Unpacked, Work, awaited, blocking, for_earlier, pack, pack_all, ready, translate,
-        without_folders,
-    },
+    packing::{Unpacked, Work, awaited, blocking, pack, pack_all, ready, without_folders},
     shares::{Asker, Shares},
 };
 use super::{EncodedQuestion, Shell, ShellHandle};
@@ -54,9 +46,6 @@ const RECORDS_MAX: usize = 1000;
 /// Longest timeout that a trace may have.
 const TRACE_TIMEOUT_MAX: Duration = Duration::from_secs(20);
 
-/// Limit for the remembered traces of 0.1.0. The core has fewer traces open.
-const EARLIER_TRACES_MAX: usize = 64;
-
 /// The open questions of our operators, whose number the core limits, and the answers for other
 /// gateways that wait to be packed.
 #[derive(Debug)]
@@ -64,8 +53,6 @@ pub(crate) struct Answers {
     unpacked: mpsc::Sender<Unpacked>,
     shares: Shares,
     folders: watch::Sender<Folders>,
-    /// The latest traces that commands of 0.1.0 have requested, the oldest first.
-    earlier_traces: VecDeque<QuestionKey>,
     servers: Servers,
     last_ticket: u64,
     open: BTreeMap<u64, oneshot::Sender<Result<Bytes, AskFailure>>>,
@@ -82,12 +69,16 @@ pub(crate) fn answers(
         unpacked,
         shares: Shares::default(),
         folders,
-        earlier_traces: VecDeque::new(),
         servers: Servers::default(),
         last_ticket: 0,
         open: BTreeMap::new(),
     };
     (answers, pack_all(queue, hidden, shell))
+}
+
+/// Returns the event that answers a question with the result of its trace.
+pub(super) fn traced(asked: QuestionKey, trace: &Trace) -> Event {
+    Event::Answer { asked, answer: pack(trace) }
 }
 
 impl Answers {
@@ -114,22 +105,6 @@ impl Answers {
             TrySendError::Full(_) => "too many open questions".to_owned(),
             TrySendError::Closed(_) => "the gateway is stopping".to_owned(),
         })
-    }
-
-    /// Returns the event that answers a question with the result of its trace.
-    pub(super) fn traced(&self, asked: QuestionKey, trace: &Trace) -> Event {
-        let mut answer = pack(trace);
-        if self.earlier_traces.contains(&asked) {
-            answer = answer.and_then(|packed| translate(Earlier::V0_1, &packed));
-        }
-        Event::Answer { asked, answer }
-    }
-
-    fn note_earlier_trace(&mut self, asked: QuestionKey) {
-        if self.earlier_traces.len() >= EARLIER_TRACES_MAX {
-            self.earlier_traces.pop_front();
-        }
-        self.earlier_traces.push_back(asked);
     }
 
     pub(super) fn end(&mut self, ticket: u64, answer: Result<Bytes, AskFailure>) {
@@ -162,10 +137,9 @@ impl Shell {
         topic: &str,
         body: &Bytes,
     ) -> Result<Option<Event>, String> {
-        let topic = Topic::named(topic).ok_or(UNKNOWN_TOPIC)?;
+        let topic = Topic::named(topic).ok_or("unknown topic")?;
         let (asker, now) = (self.asker(&asked.from), self.clock.now());
         let slot = self.answers.shares.admit(&asker, topic, now.mono)?;
-        let earlier = topic.has_reasons().then(|| Earlier::of_query(body)).flatten();
         let mut event = None;
         let work = match topic.read(body).map_err(|error| error.to_string())? {
             AnyQuestion::Report(query) if asker == Asker::OwnRegion => {
@@ -180,9 +154,6 @@ impl Shell {
                 ready(&query, self.core.advert_stamp(&key))
             }
             AnyQuestion::Trace(TraceQuery { to, timeout }) => {
-                if earlier == Some(Earlier::V0_1) {
-                    self.answers.note_earlier_trace(asked.clone());
-                }
                 let timeout = timeout.min(TRACE_TIMEOUT_MAX);
                 return Ok(Some(Event::Trace { asked: asked.clone(), to, timeout }));
             }
@@ -221,7 +192,7 @@ impl Shell {
             AnyQuestion::Forget(query) => {
                 let forgotten = self.forget(&asker, &query)?;
                 event = forgotten.event;
-                ready(&query, forgotten.nodes.filter(|_| query.wants_effect))
+                ready(&query, forgotten.nodes)
             }
             AnyQuestion::ForgetGateway(query) => {
                 event = Some(self.forget_gateway(&asker, &query)?);
@@ -229,7 +200,6 @@ impl Shell {
             }
             AnyQuestion::Reload(query) => self.reload_for(&asked.from, &asker, query)?,
         };
-        let work = if let Some(earlier) = earlier { for_earlier(earlier, work) } else { work };
         self.answers.pack(Unpacked { asked: asked.clone(), asker, work, slot })?;
         Ok(event)
     }
@@ -373,7 +343,6 @@ mod tests {
             unpacked: sender,
             shares,
             folders: watch::Sender::default(),
-            earlier_traces: VecDeque::new(),
             servers: Servers::default(),
             last_ticket: 0,
             open,

@@ -208,7 +208,6 @@ impl Shell {
             regions: list.statuses().filter(|status| is_asked(&status.region)).collect(),
             held: entries().map(|signed| (signed.id, keys(signed))).collect(),
             replaced: replacing.flat_map(SignedEntry::replaced).copied().collect(),
-            can_merge: true,
             entries: entries().filter(|_| query.entries).map(|it| it.sealed.clone()).collect(),
         }
     }

@@ -45,7 +45,7 @@ impl Tally {
 }
 
 /// A client's request for names. It is published like a [`super::ReachQuestion`], but only one gateway
-/// answers. Gateways of 0.5.0 cannot read it, and ignore it.
+/// answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamesQuestion {
     /// A number that the answer repeats.

@@ -6,7 +6,7 @@ use super::{PreflightEvidence, when_good};
 use crate::{
     check::{
         Advice, Check, Finding, Outcome, Test, coverage,
-        dial_advice::{FailedDial, Trust, is_named_by_host},
+        dial_advice::{FailedDial, Trust},
     },
     output::human,
 };
@@ -151,7 +151,6 @@ fn answered(evidence: &PreflightEvidence) -> Outcome {
             let failed = FailedDial {
                 from: names.gateway.as_str(),
                 ca,
-                by_host_name: is_named_by_host(&tried.settings, &names.region),
                 trust: if tried.has_list { Trust::Listed } else { Trust::Configured },
                 endpoint: &seed.address,
                 reason: why,

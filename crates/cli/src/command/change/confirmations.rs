@@ -5,10 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::{
-    UNKNOWN_TOPIC,
-    orders::{EffectsQuery, EffectsView},
-};
+use antiphon_admin::orders::{EffectsQuery, EffectsView};
 use antiphon_core::{GatewayId, ORDERS_MAX, OrderEffect, OrderGiven, OrderId, OrderTerms, Stop};
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -107,7 +104,6 @@ pub(super) async fn wait(
 }
 
 fn unasked(giver: &Target, reason: &str) -> String {
-    let reason = if reason.contains(UNKNOWN_TOPIC) { "it runs an earlier release" } else { reason };
     format!("cannot ask other gateways through {} for confirmations: {reason}", giver.gateway)
 }
 
@@ -125,9 +121,6 @@ async fn confirm(
             let left = deadline.saturating_duration_since(Instant::now());
             let progress = match timeout_at(deadline, asked.ask(target, &query, left)).await {
                 Ok(Ok(Ok(answer))) => progress(&answer.content, part, awaited.goal),
-                Ok(Ok(Err(why))) if why.contains(UNKNOWN_TOPIC) => Progress::Declined(
-                    "release 0.2.0 cannot confirm: see antiphon halt list there".into(),
-                ),
                 Ok(Ok(Err(why))) => Progress::Pending(why),
                 Ok(Err(failure)) => Progress::Declined(failure.to_string()),
                 Err(_) => return Err(reason),

@@ -42,7 +42,7 @@ pub async fn run(args: &Args) -> Result<Exit, Failure> {
     let limit = start(&mut asked, args).await?.saturating_add(MARGIN);
     let (text, exit) = match timeout(limit, gone).await {
         Ok(joined) => match joined.map_err(Failure::problem)? {
-            Ok(end) => describe(end.unwrap_or_default()),
+            Ok(end) => describe(end),
             Err(_) => (
                 "the connection ended before the drain did: messages may be lost".to_owned(),
                 Exit::Problem,

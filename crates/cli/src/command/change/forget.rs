@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antiphon_admin::{ForgetGatewayQuery, UNKNOWN_TOPIC};
+use antiphon_admin::ForgetGatewayQuery;
 use antiphon_core::GatewayId;
 use anyhow::anyhow;
 
@@ -43,7 +43,7 @@ pub async fn run(Args { name, admin }: &Args) -> Result<Exit, Failure> {
     let query =
         ForgetGatewayQuery { gateway: name.clone(), region: member.region.clone(), by: who() };
     let own = asked.ask(&Target::of(core), &query, TIMEOUT).await?;
-    own.map_err(|why| Failure::usage(anyhow!("cannot forget {name}: {}", explained(&why))))?;
+    own.map_err(|why| Failure::usage(anyhow!("cannot forget {name}: {why}")))?;
 
     let is_ours = member.region == core.region;
     let mut targets = if is_ours { others(&report) } else { siblings(&report) };
@@ -57,8 +57,7 @@ pub async fn run(Args { name, admin }: &Args) -> Result<Exit, Failure> {
     for other in &silent {
         message(format_args!(
             "{} may still expect it, so repeat this there: {}",
-            other.gateway,
-            explained(&other.reason)
+            other.gateway, other.reason
         ));
     }
     let gateways = human::count(done.len() as u64 + 1, "gateway");
@@ -71,12 +70,4 @@ pub async fn run(Args { name, admin }: &Args) -> Result<Exit, Failure> {
         ));
     }
     Ok(if silent.is_empty() { Exit::Good } else { Exit::Unanswered })
-}
-
-fn explained(reason: &str) -> &str {
-    if reason.contains(UNKNOWN_TOPIC) {
-        "gateways before 0.4.0 forget others only when they restart"
-    } else {
-        reason
-    }
 }

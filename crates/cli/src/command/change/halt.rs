@@ -337,8 +337,7 @@ fn accepted<'a>(given: &OrderGiven, known: &'a Answer<Vec<OrderView>>) -> Option
     (ours.order.is_stop == given.is_stop && has_effect).then_some(ours)
 }
 
-/// Returns notes if an order seems to stop nothing, if it may have ended halts that were not named, or
-/// if the gateway could not store it.
+/// Returns notes if an order seems to stop nothing, or if the gateway could not store it.
 async fn doubts(mut asked: AdminConnection, orders: &[OrderGiven]) -> Vec<String> {
     let mut doubts = Vec::new();
     for order in orders.iter().filter(|order| order.is_stop) {
@@ -348,9 +347,6 @@ async fn doubts(mut asked: AdminConnection, orders: &[OrderGiven]) -> Vec<String
     }
     // An operator who may give orders may lack the right to read reports.
     let Ok(report) = asked.report().await else { return doubts };
-    if orders.iter().any(|order| order.stop.is_halt()) {
-        doubts.extend(others::unreported(&report.daemon.version).map(str::to_owned));
-    }
     if let Some(reason) = &report.daemon.files.orders_problem {
         doubts.push(Finding::of(&Fault::OrdersNotStored(reason)).text);
     }

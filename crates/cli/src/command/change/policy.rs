@@ -93,7 +93,7 @@ async fn apply(args: &ApplyArgs) -> Result<Exit, Failure> {
             let name = file.display().to_string();
             let unreadable = |error| anyhow::Error::from(error).context(name.clone());
             let text = read_sound_text(file).map_err(unreadable).map_err(Failure::usage)?;
-            // A gateway of 0.3.0 would accept an empty text.
+            // An empty file is a usage error, and needs no gateway.
             config::require_policy(file, &text)
                 .map_err(|empty| Failure::usage(anyhow::anyhow!("{empty}")))?;
             Some((name, text))

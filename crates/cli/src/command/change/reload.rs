@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antiphon_admin::{ReloadOutcome, ReloadQuery, UNKNOWN_TOPIC};
+use antiphon_admin::{ReloadOutcome, ReloadQuery};
 
 use crate::{
     Exit, Failure,
@@ -66,10 +66,6 @@ pub async fn run(args: &Args) -> Result<Exit, Failure> {
 }
 
 fn unanswered(Target { gateway, .. }: &Target, reason: &str) -> Exit {
-    if reason.contains(UNKNOWN_TOPIC) {
-        message(format_args!("{gateway}: its release cannot reload: restart it"));
-        return Exit::Problem;
-    }
     message(format_args!("{gateway}: has not confirmed the reload: {reason}"));
     Exit::Unanswered
 }

@@ -135,13 +135,14 @@ impl Args {
         if self.node.is_some() && unsure > 0 {
             let requests = human::count(unsure as u64, "request");
             message(format_args!(
-                "{requests} may be for other nodes: gateways of 0.1.0 log only 100 names"
+                "{requests} may be for other nodes: audit logs of 0.1.0 have only 100 names"
             ));
         }
     }
 
     fn query(&self, now: Duration) -> AuditQuery {
-        let mut query = AuditQuery {
+        AuditQuery {
+            caller: self.caller.clone(),
             since: self.since.map(|since| since.before(now)).unwrap_or_default(),
             until: self.until.map(|until| until.before(now)),
             agent: self.agent.clone(),
@@ -149,11 +150,7 @@ impl Args {
             node: self.node.clone(),
             limit: usize::try_from(self.limit).unwrap_or(usize::MAX),
             ..AuditQuery::default()
-        };
-        if let Some(caller) = &self.caller {
-            query.set_caller(caller);
         }
-        query
     }
 }
 

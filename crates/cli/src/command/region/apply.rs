@@ -75,30 +75,23 @@ impl SubmitArgs {
             require_bystander(&report.core, &planned)?;
             if !self.force && change.entries.iter().any(SignedEntry::is_admission) {
                 let tried = asked.submit_regions(change, Purpose::Try).await?;
-                match &tried.distrusted {
-                    Some(distrusted) => require_trusted(&report.core, distrusted)?,
-                    None => require_no_less_trust(gateway, &before, &planned)?,
-                }
+                require_trusted(&report.core, &tried.distrusted.unwrap_or_default())?;
                 require_way_back(&report.core, &before, &planned)?;
             }
-            let has_crl = crl::is_among(&change.entries, &before);
-            let mut revoked = None;
-            if has_crl {
-                revoked = asked.submit_regions(change, Purpose::Try).await?.revoked;
-            }
-            if let Some(revoked) = &mut revoked {
+            let mut revoked = BTreeSet::new();
+            if crl::is_among(&change.entries, &before) {
+                let tried = asked.submit_regions(change, Purpose::Try).await?;
+                revoked = tried.revoked.unwrap_or_default();
                 revoked.retain(|gateway| is_running(&report.core, gateway));
                 if !self.force {
-                    crl::require_bystander(&report.core, revoked)?;
+                    crl::require_bystander(&report.core, &revoked)?;
                 }
             }
             let submitted = asked.submit_regions(change, Purpose::Apply).await?;
             if !submitted.refused.is_empty() {
-                return Err(refusal(&report, change, submitted.refused));
+                return Err(refusal(gateway, submitted.refused));
             }
-            if has_crl {
-                crl::show_revoked(&report.core, revoked.as_ref());
-            }
+            crl::show_revoked(&revoked);
             for warning in &submitted.warnings {
                 message(format_args!("{gateway}: {} (warning)", clean_line(warning)));
             }
@@ -112,10 +105,8 @@ impl SubmitArgs {
                     || (report.core.is_uncompared && regions.len() > 1);
             let before = if is_repaired { &after } else { &before };
             let targets = confirmations::targets(&report, before, &after, &loaded.refused);
-            let expected = confirmations::Expected {
-                entries: in_force(&after, regions),
-                shut_out: revoked.unwrap_or_default(),
-            };
+            let expected =
+                confirmations::Expected { entries: in_force(&after, regions), shut_out: revoked };
             let confirmed =
                 confirmations::wait(&asked, &report.core, targets, expected, self.wait).await?;
             if !change.entries.iter().all(SignedEntry::is_admission) {
@@ -127,15 +118,10 @@ impl SubmitArgs {
 }
 
 /// Returns the error for a change that the connected gateway has refused.
-fn refusal(report: &Report, change: &ListFile, mut reasons: Vec<String>) -> Failure {
+fn refusal(gateway: &GatewayId, mut reasons: Vec<String>) -> Failure {
     reasons.dedup();
-    let can_merge = report.daemon.regions.as_ref().is_none_or(|list| list.crowded.is_some());
-    if !can_merge && change.entries.iter().any(SignedEntry::is_merger) {
-        reasons
-            .push("0.3.0 cannot merge revocations: upgrade it, or ask a newer gateway".to_owned());
-    }
     let reasons = reasons.join("; ");
-    Failure::usage(anyhow!("{} has changed nothing: {}", report.core.gateway, clean_line(&reasons)))
+    Failure::usage(anyhow!("{gateway} has changed nothing: {}", clean_line(&reasons)))
 }
 
 fn is_running(core: &Snapshot, gateway: &GatewayId) -> bool {
@@ -155,24 +141,6 @@ fn require_trusted(
          docs/certificates.md#change-the-ca, or add --force",
         human::list(cut_off.map(|(gateway, _)| gateway)),
         clean_line(reason)
-    )))
-}
-
-/// Fails if a change takes a CA or a host name from a member. A gateway of 0.2.0 cannot report the
-/// gateways that this would cut off.
-fn require_no_less_trust(
-    gateway: &GatewayId,
-    before: &RegionList,
-    after: &RegionList,
-) -> Result<(), Failure> {
-    let is_narrowed = |region: &&RegionId| {
-        let both = before.member_description(region).zip(after.member_description(region));
-        both.is_some_and(|both| drops_ca(both) || drops_name(both))
-    };
-    let Some(region) = before.regions().find(is_narrowed) else { return Ok(()) };
-    Err(Failure::usage(anyhow!(
-        "nothing has changed, because {gateway} runs 0.2.0, and cannot test whether this would cut off \
-         gateways of {region}: give it to a newer gateway, or add --force"
     )))
 }
 
@@ -243,22 +211,13 @@ fn require_bystander(core: &Snapshot, after: &RegionList) -> Result<(), Failure>
     Err(Failure::usage(anyhow!(text)))
 }
 
-/// Names the halts that end, or hold again, because the orders of a removed region no longer count.
+/// Names the halts that end, because the orders of a removed region no longer count. The gateway
+/// itself names the halts that return.
 fn show_ended_orders(core: &Snapshot, list: &RegionList) {
-    let (ended, kept): (Vec<_>, Vec<_>) =
-        core.orders.iter().partition(|view| list.is_removed(&view.region));
-    // Since 0.4.0, a gateway reports who lifted a halt, and itself names the halts that return.
-    let is_lifted_unnamed = |halt: &OrderView| {
-        halt.order.is_stop && halt.followed && !halt.holds && halt.lifted_by.is_none()
-    };
-    for OrderView { order, region, holds, .. } in ended.into_iter().filter(|view| view.followed) {
-        let stop = &order.stop;
-        if *holds {
+    for OrderView { order, region, holds, followed, .. } in &core.orders {
+        if *holds && *followed && list.is_removed(region) {
+            let stop = &order.stop;
             message(format_args!("{stop}: the order of {region} has ended with it (warning)"));
-        } else if !order.is_stop
-            && kept.iter().any(|halt| is_lifted_unnamed(halt) && halt.order.stop == *stop)
-        {
-            message(format_args!("{stop}: halted again, because {region} had lifted it (warning)"));
         }
     }
 }

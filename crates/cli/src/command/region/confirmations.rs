@@ -7,7 +7,7 @@ use std::{
 };
 
 use antiphon_admin::{
-    Report, UNKNOWN_TOPIC,
+    Report,
     regions::{RegionList, RegionsQuery, RegionsView, SignedEntry},
 };
 use antiphon_core::{GatewayId, RegionId, Snapshot};
@@ -116,7 +116,7 @@ pub(super) async fn wait(
         })
         .await?;
         results.extend(answers);
-        results.extend(silent.into_iter().map(|it| (it.gateway, of_silence(it.reason))));
+        results.extend(silent.into_iter().map(|it| (it.gateway, Progress::Pending(it.reason))));
         waiting.retain(|target| matches!(results.get(&target.gateway), Some(Progress::Pending(_))));
         if waiting.is_empty() || begun.elapsed() >= limit {
             if !off.is_empty() {
@@ -153,14 +153,6 @@ fn progress(view: &RegionsView, Expected { entries, .. }: &Expected) -> Progress
         None if view.stored => Progress::Pending("the change has not reached it".to_owned()),
         None => Progress::Pending("it has not stored its list: see its antiphon status".to_owned()),
     }
-}
-
-fn of_silence(reason: String) -> Progress {
-    if reason.contains(UNKNOWN_TOPIC) {
-        let text = "its release does not support a list of regions: upgrade it, or see antiphon region identity";
-        return Progress::Refuses(text.to_owned());
-    }
-    Progress::Pending(reason)
 }
 
 fn conclude(results: &BTreeMap<GatewayId, Progress>, unasked: usize) -> Exit {

@@ -61,18 +61,13 @@ pub(super) fn require_bystander(
     )))
 }
 
-/// Names the running gateways that a CRL has revoked; `None`: the connected gateway does not know them.
-pub(super) fn show_revoked(core: &Snapshot, running: Option<&BTreeSet<GatewayId>>) {
-    match running {
-        Some(running) if running.is_empty() => {}
-        Some(running) => message(format_args!(
+/// Names the running gateways that a CRL has revoked.
+pub(super) fn show_revoked(running: &BTreeSet<GatewayId>) {
+    if !running.is_empty() {
+        message(format_args!(
             "the CRL revokes the certificates in use at {}: these running gateways are blocked \
              until they have new ones (warning)",
             human::list(running)
-        )),
-        None => message(format_args!(
-            "{} runs 0.3.0, and cannot test whether the CRL revokes running gateways (warning)",
-            core.gateway
-        )),
+        ));
     }
 }

@@ -2,22 +2,18 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_admin::{
-    ForgetQuery, ForgetScope, ForgottenNodes, Report,
-    nodes::{NodeView, NodesQuery, NoticeKind},
-};
-use antiphon_core::{RegionId, Release, Snapshot};
+use antiphon_admin::{ForgetQuery, ForgetScope, ForgottenNodes, Report};
+use antiphon_core::{RegionId, Snapshot};
 use antiphon_text::printable::clean_line;
 use anyhow::anyhow;
 use clap::builder::NonEmptyStringValueParser;
-use tokio::time::{Instant, sleep};
 
 use crate::{
     Exit, Failure,
     command::runtime,
     output::{human, screen::message},
     source::{
-        admin::{AdminArgs, AdminConnection, who},
+        admin::{AdminArgs, who},
         ask_all, siblings,
         target::Target,
     },
@@ -26,9 +22,6 @@ use crate::{
 
 /// The time that a gateway of the same region may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// The time that a linked sibling may take to copy a change of the list of nodes.
-const COPY_TIMEOUT: Duration = Duration::from_secs(5);
-const COPY_POLL: Duration = Duration::from_millis(250);
 
 /// The arguments of `antiphon region forget`.
 #[derive(Clone, Debug, clap::Args)]
@@ -80,20 +73,8 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
         let subject = subject(&query);
         let own = own.map_err(|why| Failure::usage(anyhow!("cannot forget {subject}: {why}")))?;
         let (mut effects, silent) = ask_all(&asked, siblings(&report), |asked, target| {
-            let takes_names = report.core.gateways.iter().any(|member| {
-                member.gateway == target.gateway && Release::forgets_named_nodes(&member.version)
-            });
             let query = query.clone();
-            async move {
-                match query.scope {
-                    ForgetScope::Nodes(names) if !takes_names => {
-                        until_copied(&asked, &target, names).await
-                    }
-                    ForgetScope::Region | ForgetScope::AbsentNodes | ForgetScope::Nodes(_) => {
-                        asked.ask(&target, &query, TIMEOUT).await
-                    }
-                }
-            }
+            async move { asked.ask(&target, &query, TIMEOUT).await }
         })
         .await?;
         for it in &silent {
@@ -125,44 +106,14 @@ fn check_region(core: &Snapshot, region: &RegionId) -> Result<(), Failure> {
 /// Checks that the connected gateway can forget the nodes of a request.
 fn check_gateway(report: &Report, query: &ForgetQuery) -> Result<(), Failure> {
     let Snapshot { gateway, region: ours, .. } = &report.core;
-    let version = clean_line(&report.daemon.version);
     let region = &query.region;
-    // A gateway of 0.4.0 ignores the scope, and would forget another region altogether.
     if query.scope != ForgetScope::Region && region != ours {
         return Err(Failure::usage(anyhow!(
             "only a gateway of {region} can forget its nodes, but {gateway} is in {ours}: run this \
              in {region}"
         )));
     }
-    if matches!(query.scope, ForgetScope::Nodes(_)) && !Release::forgets_named_nodes(&version) {
-        return Err(Failure::usage(anyhow!(
-            "--node needs a gateway of 0.7.0 or later, but {gateway} runs {version}: upgrade it, or \
-             run this at a gateway of {region} that is upgraded"
-        )));
-    }
     Ok(())
-}
-
-/// Waits until a gateway of 0.6.0, which takes no names, has copied their dismissal from a sibling.
-async fn until_copied(
-    asked: &AdminConnection,
-    target: &Target,
-    names: BTreeSet<String>,
-) -> Result<Result<Option<ForgottenNodes>, String>, Failure> {
-    let query = NodesQuery { names, ..NodesQuery::everything() };
-    let is_dismissed = |node: &NodeView| {
-        let notice = node.details.as_ref().and_then(|details| details.notice);
-        notice.is_some_and(|notice| notice.kind == NoticeKind::Dismissed)
-    };
-    let deadline = Instant::now() + COPY_TIMEOUT;
-    while Instant::now() < deadline {
-        match asked.ask(target, &query, TIMEOUT).await? {
-            Ok(page) if page.content.nodes.iter().all(is_dismissed) => return Ok(Ok(None)),
-            Ok(_) => sleep(COPY_POLL).await,
-            Err(reason) => return Ok(Err(reason)),
-        }
-    }
-    Ok(Err("its release takes no names, and it has not copied the change".to_owned()))
 }
 
 fn subject(ForgetQuery { region, scope, .. }: &ForgetQuery) -> String {
@@ -188,12 +139,6 @@ fn describe(core: &Snapshot, query: &ForgetQuery, effects: &[Option<ForgottenNod
 }
 
 fn describe_absent(region: &RegionId, effects: &[Option<ForgottenNodes>]) -> String {
-    if effects.contains(&None) {
-        return format!(
-            "a sudden loss of nodes in {region} is forgotten, but gateways of 0.5.0 or earlier \
-             still count its absent nodes"
-        );
-    }
     // A sibling may have copied the change before it was asked.
     let effects = effects.iter().flatten();
     let Some(most) = effects.clone().filter_map(|effect| effect.dismissed).max() else {
@@ -205,9 +150,6 @@ fn describe_absent(region: &RegionId, effects: &[Option<ForgottenNodes>]) -> Str
     let names = human::list(names);
     match (named, most.saturating_sub(named)) {
         (0, 0) => format!("{region} has no absent node to forget"),
-        (0, _) => {
-            format!("{region} no longer expects {count}, which gateways of 0.6.0 do not name")
-        }
         (_, 0) => format!("{region} no longer expects {count}: {names}"),
         (_, more) => format!("{region} no longer expects {count}: {names} and {more} more"),
     }

@@ -36,7 +36,7 @@ pub struct Args {
 pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     let keys = args.keys.read()?;
     let mut file = files::read_list(&args.file)?;
-    // Gateways of 0.2.0 would end the admissions that such a revocation names.
+    // No command makes such a revocation, and its signer would not expect the second effect.
     let has_more = |it: &&SignedEntry| it.is_revocation() && !it.entry.replaces.is_empty();
     if let Some(SignedEntry { entry, .. }) = file.entries.iter().find(has_more) {
         let reason = format_args!("a revocation also replaces the admission of {}", entry.region);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use antiphon_admin::{
-    Setup, UNKNOWN_TOPIC,
+    Setup,
     regions::{ListFile, RegionsQuery},
 };
 use antiphon_core::{GatewayId, RegionId, Snapshot};
@@ -130,10 +130,6 @@ pub(super) async fn of_gateway(
     let query = RegionsQuery { region: None, entries: true };
     let view = match asked.ask(&Target::of(core), &query, TIMEOUT).await? {
         Ok(answer) => answer.content,
-        Err(reason) if reason.contains(UNKNOWN_TOPIC) => {
-            let text = "its release does not support a list of regions: upgrade it, or ask another gateway";
-            return Err(Failure::problem(anyhow!("{gateway}: {text}")));
-        }
         Err(reason) => return Err(Failure::unanswered(anyhow!("{gateway}: {reason}"))),
     };
     let Some(settings) = &view.settings else {

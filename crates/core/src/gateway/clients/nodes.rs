@@ -1,7 +1,6 @@
 //! The facts about a region's nodes that a client gets from its adverts.
 //!
-//! A client prefers the tally of the region's list. These fields decide where there is no whole list, and
-//! for clients of 0.5.0 and earlier.
+//! A client prefers the tally of the region's list. These fields decide where there is no whole list.
 
 use antiphon_wire::reach::{Nodes, ReachQuestion, RegionReport};
 

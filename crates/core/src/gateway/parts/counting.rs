@@ -37,9 +37,8 @@
 //! # Cost and limits
 //!
 //! Each discovery costs two small messages and a ping for each gateway. A lost count only makes the
-//! client repeat its discovery. Replies to actions are not counted, and neither are those for
-//! clients of release 0.4.0. There, the health of peers decides instead: see
-//! `fabric/peer/health/return_paths.rs`.
+//! client repeat its discovery. Replies to actions are not counted. There, the health of peers
+//! decides instead: see `fabric/peer/health/return_paths.rs`.
 //!
 //! A client need not wait for the count if it has the replies of all nodes that can have received
 //! its discovery. [`attendance`] asks each region which nodes these are, and [`checks`] finds that

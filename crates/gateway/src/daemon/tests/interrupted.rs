@@ -32,7 +32,7 @@ async fn drain_reports_its_first_time_limit_and_its_loss() {
     let end = client.drained().await.unwrap();
 
     assert!(second.was_draining && second.left <= grace, "{second:?}");
-    assert_eq!(end, Some(DrainEnd { timed_out: true, held_messages: true, unconfirmed: 1 }));
+    assert_eq!(end, DrainEnd { timed_out: true, held_messages: true, unconfirmed: 1 });
     leaving.wait().await.unwrap();
 }
 

@@ -21,7 +21,7 @@ struct Direction {
 
 impl Direction {
     fn new() -> Self {
-        let expander = Expander::new(Compression::Zstd, BYTES_MAX);
+        let expander = Expander::new(BYTES_MAX);
         Self { compressor: Compressor::default(), expander }
     }
 

@@ -7,6 +7,7 @@ use antiphon_core::{
 use futures_util::{FutureExt as _, StreamExt as _};
 
 use super::*;
+use crate::link::Expander;
 
 const MIB: usize = 1 << 20;
 
@@ -80,14 +81,14 @@ fn written(items: Vec<DataItem>) -> Vec<Result<Vec<u64>, &'static str>> {
     let config = LinkConfig::new(&Limits::default(), &Periods::default());
     let notary: Arc<dyn Notary> = Arc::new(Unsigned);
     let greeting = data_message::Body::Welcome(v1::DataWelcome {});
-    let mut outbox =
-        DataOutbox::new(greeting, receiver, (&config, &notary), Compression::Off, Arc::default());
+    let mut outbox = DataOutbox::new(greeting, receiver, (&config, &notary), Arc::default());
     assert!(outbox.next().now_or_never().flatten().is_some(), "the greeting comes first");
+    let mut expander = Expander::new(16 * MIB);
     let mut written = Vec::new();
     while let Some(message) = outbox.next().now_or_never() {
         written.push(match message.unwrap().body.unwrap() {
             data_message::Body::Batch(batch) => {
-                Ok(batch.frames.iter().map(|frame| frame.number).collect())
+                Ok(expander.frames(batch).unwrap().map(|frame| frame.unwrap().number).collect())
             }
             data_message::Body::Ping(_) => Err("ping"),
             data_message::Body::Pong(_) => Err("pong"),
@@ -99,14 +100,14 @@ fn written(items: Vec<DataItem>) -> Vec<Result<Vec<u64>, &'static str>> {
     written
 }
 
-#[test]
-fn queued_frames_are_sent_as_one_batch() {
+#[tokio::test]
+async fn queued_frames_are_sent_as_one_batch() {
     let frames = (1..=100).map(|number| frame(number, 10)).collect();
     assert_eq!(written(frames), [Ok((1..=100).collect())]);
 }
 
-#[test]
-fn a_batch_is_bounded_in_frames() {
+#[tokio::test]
+async fn a_batch_is_bounded_in_frames() {
     let frames = (1..=600).map(|number| frame(number, 10)).collect();
     let batches = written(frames);
     let lengths: Vec<usize> = batches.iter().map(|batch| batch.as_ref().unwrap().len()).collect();
@@ -114,8 +115,8 @@ fn a_batch_is_bounded_in_frames() {
     assert!(batches.into_iter().flat_map(Result::unwrap).eq(1..=600));
 }
 
-#[test]
-fn a_batch_is_bounded_in_bytes_and_a_larger_frame_goes_alone() {
+#[tokio::test]
+async fn a_batch_is_bounded_in_bytes_and_a_larger_frame_goes_alone() {
     let frames = vec![
         frame(1, MIB / 2),
         frame(2, MIB / 3),
@@ -126,8 +127,8 @@ fn a_batch_is_bounded_in_bytes_and_a_larger_frame_goes_alone() {
     assert_eq!(written(frames), [Ok(vec![1, 2]), Ok(vec![3]), Ok(vec![4]), Ok(vec![5])]);
 }
 
-#[test]
-fn pings_keep_their_place_among_frames() {
+#[tokio::test]
+async fn pings_keep_their_place_among_frames() {
     let items =
         vec![DataItem::Ping(1), frame(1, MIB / 2), frame(2, MIB), DataItem::Pong(2), frame(3, 1)];
     let expected = [Err("ping"), Ok(vec![1]), Ok(vec![2]), Err("pong"), Ok(vec![3])];

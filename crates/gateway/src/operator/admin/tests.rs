@@ -241,21 +241,3 @@ fn an_address_is_a_socket_or_a_host_with_port() {
         assert!(bad.parse::<Address>().is_err(), "{bad:?}");
     }
 }
-
-#[tokio::test]
-async fn a_command_that_names_no_release_gets_only_reasons_that_it_knows() {
-    use antiphon_core::{DropReason, LocalView};
-    let mut report = report();
-    report.core.local.push(LocalView { reason: DropReason::Replayed, count: 1, recent: 1 });
-    let (shell, _rest) = shell_with(report);
-    let policies = Policies::new(config::PolicySource::default(), shell.clone());
-    let (_, drain_grace) = watch::channel(Duration::ZERO);
-    let service = Service { shell, policies, drain_grace, audit: audit_log() };
-    for (release, reason) in [("", DropReason::Unknown), ("0.2.0", DropReason::Replayed)] {
-        let mut request = Request::new(SnapshotRequest { release: release.to_owned() });
-        request.extensions_mut().insert(Operator { name: who(), rights: Rights::all() });
-        let json = service.snapshot(request).await.unwrap().into_inner().json;
-        let report: antiphon_admin::Report = serde_json::from_slice(&json).unwrap();
-        assert_eq!(report.core.local.last().unwrap().reason, reason);
-    }
-}

@@ -3,7 +3,7 @@
 
 use std::io::{self, Read, Write};
 
-use antiphon_admin::{Question, Report, earlier::Earlier};
+use antiphon_admin::{Question, Report};
 use antiphon_core::QuestionKey;
 use bytes::Bytes;
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
@@ -61,22 +61,6 @@ pub(super) fn without_folders(report: Box<Report>, folders: Folders) -> Work {
         folders.hide_in(&mut report);
         pack(&report)
     })))
-}
-
-/// Returns the work for the same reply in the form that an earlier command can read.
-pub(super) fn for_earlier(earlier: Earlier, work: Work) -> Work {
-    Box::pin(async move {
-        let packed = work.await?;
-        on_thread(Box::new(move || translate(earlier, &packed))).await
-    })
-}
-
-/// Translates a packed reply for an earlier command.
-pub(super) fn translate(earlier: Earlier, packed: &[u8]) -> Result<Bytes, String> {
-    let json = unpack(packed).map_err(|error| failed(&error))?;
-    let mut reply = serde_json::from_slice(&json).map_err(|error| failed(&error))?;
-    earlier.translate(&mut reply);
-    pack(&reply)
 }
 
 async fn on_thread(

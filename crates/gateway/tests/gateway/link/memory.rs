@@ -10,7 +10,7 @@ use antiphon_gateway::link::{
     memory::{Condition, MemoryNetwork, Path},
 };
 use antiphon_identity::PeerIdentity;
-use antiphon_proto::{ADVERT_CHAINS, BATCH_ZSTD, Greeting};
+use antiphon_proto::Greeting;
 use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -379,15 +379,10 @@ fn data_out(side: &Side) -> u64 {
     side.handle.stats().iter().map(|link| link.data.bytes_out).sum()
 }
 
-/// Sends a hundred similar frames, and returns the bytes that they took on the data connection.
-async fn hundred_alike(
-    eu_features: &'static [&'static str],
-    us_features: &'static [&'static str],
-) -> u64 {
+#[tokio::test(start_paused = true)]
+async fn batches_are_compressed_and_unknown_features_are_ignored() {
     let mut world = World::new(|greeting, _| {
-        let features =
-            if greeting.hello.gateway.as_str() == "eu-1" { eu_features } else { us_features };
-        greeting.features = features.iter().map(|word| (*word).to_owned()).collect();
+        greeting.features.insert("later".to_owned());
     });
     let (link, _) = linked(&mut world.eu, &mut world.us).await;
     let before = data_out(&world.eu);
@@ -395,17 +390,7 @@ async fn hundred_alike(
         world.eu.send(link, number, Bytes::from(format!("{{\"{}\"}}", "news".repeat(300))));
         assert_eq!(world.us.frame().await.0, number);
     }
-    data_out(&world.eu) - before
-}
-
-#[tokio::test(start_paused = true)]
-async fn batches_are_compressed_only_if_both_gateways_can() {
-    let (with, without) =
-        (&[ADVERT_CHAINS, BATCH_ZSTD, "later"][..], &[ADVERT_CHAINS, "later"][..]);
-    assert!(hundred_alike(with, with).await < 15_000);
-    for (eu, us) in [(with, without), (without, with), (without, without)] {
-        assert!(hundred_alike(eu, us).await > 120_000);
-    }
+    assert!(data_out(&world.eu) - before < 15_000);
 }
 
 #[tokio::test(start_paused = true)]

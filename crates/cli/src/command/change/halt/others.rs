@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use antiphon_admin::orders::name_halt;
-use antiphon_core::{
-    ORDER_LASTS_MAX, Order, OrderGiven, OrderTerms, OrderView, Release, ReplacedHalt,
-};
+use antiphon_core::{ORDER_LASTS_MAX, Order, OrderGiven, OrderTerms, OrderView, ReplacedHalt};
 
 use crate::{
     output::CommandLine,
@@ -66,13 +64,6 @@ fn shortening(old: &ReplacedHalt, ours: &OrderView) -> Vec<String> {
     lines
 }
 
-/// Returns a note for a gateway before 0.4.0, whose answer lacks the halts that an order has ended.
-pub(super) fn unreported(version: &str) -> Option<&'static str> {
-    (!Release::reports_each_halt(version)).then_some(
-        "this gateway is older than 0.4.0, so it does not report which halts a command shortens or lifts",
-    )
-}
-
 /// Returns the command that gives a halt again, at the time `now`.
 fn restoring(halt: &Order, now: Duration) -> CommandLine {
     let command = if halt.is_forever() {
@@ -84,15 +75,4 @@ fn restoring(halt: &Order, now: Duration) -> CommandLine {
     };
     let command = with_subject(command, &halt.stop);
     if halt.reason.is_empty() { command } else { command.option("--reason", &halt.reason) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn unreported_halts_are_noted_only_for_earlier_gateways() {
-        assert!(unreported("0.3.0").is_some());
-        assert_eq!(["0.4.0", "0.30.0"].map(unreported), [None, None]);
-    }
 }

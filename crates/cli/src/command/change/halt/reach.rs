@@ -22,15 +22,13 @@ pub(super) async fn notes(mut asked: AdminConnection, giver: &Target, stop: &Sto
     let mut lines = Vec::new();
     let ours = &giver.region;
     // An operator who may give orders may lack the right to read reports.
-    if let Ok(report) = asked.report().await {
-        // Gateways before 0.4.0 report only the brokers that are joined with their own.
-        let native = report.core.regions.iter().filter(|view| view.native).map(|view| &view.region);
-        joined.extend(native.map(|other| (ours.min(other).clone(), ours.max(other).clone())));
-        if report.core.spokes.contains(ours) && !matches!(stop, Stop::Pair { .. }) {
-            lines.push(format!(
-                "a hub that follows {ours} also stops these requests to and from all other sites"
-            ));
-        }
+    if let Ok(report) = asked.report().await
+        && report.core.spokes.contains(ours)
+        && !matches!(stop, Stop::Pair { .. })
+    {
+        lines.push(format!(
+            "a hub that follows {ours} also stops these requests to and from all other sites"
+        ));
     }
     lines.extend(unstopped(stop, &joined));
     lines

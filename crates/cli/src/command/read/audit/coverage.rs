@@ -72,7 +72,7 @@ pub(super) fn stopped(
     let (logs, silent) = asked;
     let mut last_seen: BTreeMap<(&GatewayId, &RegionId), Option<(&String, &LogState)>> =
         BTreeMap::new();
-    // Gateways of 0.1.0 remember no siblings, but the fabric knows one for a moment after it stops.
+    // No sibling may remember a gateway, but the fabric knows it for a moment after it stops.
     let left = report.core.gateways.iter().filter(|member| {
         member.state == Some(GatewayState::Left)
             && region.is_none_or(|region| *region == member.region)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use antiphon_admin::audit::{AuditLine, AuditPage, AuditQuery, LogState, Match};
+use antiphon_admin::audit::{AuditLine, AuditPage, AuditQuery, LogState};
 
 use super::quota::Quota;
 use crate::source::target::Target;
@@ -22,7 +22,7 @@ pub(super) struct Log {
     next_time: Option<String>,
     /// Number of pages since the last event.
     pub(super) idle_pages: u32,
-    /// The state of the log; `None` for a gateway of 0.1.0.
+    /// The state of the log; `None` before its first page.
     pub(super) state: Option<LogState>,
     pub(super) similar_callers: BTreeSet<String>,
     /// The number of lines that the gateway could not read.
@@ -57,7 +57,7 @@ impl Log {
     /// Fails if the log would never end, or if its region has used up its quota.
     pub(super) fn add(
         &mut self,
-        mut page: AuditPage,
+        page: AuditPage,
         quota: &mut Quota,
     ) -> Result<Option<Self>, &'static str> {
         quota.charge(&self.target.region, &page)?;
@@ -71,9 +71,6 @@ impl Log {
                 // An endless log, or a real one of many gigabytes.
                 return Err("too many pages without such an event: add --since or --until");
             }
-        }
-        if page.state.is_none() {
-            page.lines.retain_mut(|line| self.matches(line, &query));
         }
         let Target { gateway, region } = &self.target;
         let lines = page.lines.into_iter().rev();
@@ -103,20 +100,6 @@ impl Log {
     /// Takes the newest line.
     pub(super) fn take(&mut self) -> Option<AuditLine> {
         self.lines.pop()
-    }
-
-    /// Returns true if the query asks for a line of a gateway of 0.1.0, which applies only a part of
-    /// the query.
-    fn matches(&mut self, line: &mut AuditLine, query: &AuditQuery) -> bool {
-        // Such a gateway packs no names, and unpacking those of a hostile one could take hours.
-        if let Some(entry) = line.event.request_mut() {
-            entry.more_nodes.clear();
-        }
-        let found = query.compare(&line.event);
-        if let Match::SimilarCaller(caller) = found {
-            self.similar_callers.insert(caller.to_owned());
-        }
-        found == Match::Yes
     }
 }
 

@@ -24,8 +24,6 @@ use crate::{
 const SLOW: Duration = Duration::from_secs(10);
 /// Time before and after a request in which its further batches are searched.
 const BATCHES: Duration = Duration::from_secs(24 * 3600);
-/// The same for a gateway of 0.1.0, which sends all lines of that time instead of selecting ids.
-const BATCHES_OLD: Duration = Duration::from_secs(60);
 /// Limit on the ids in one query, in bytes. A question has room for 16 KiB.
 const ID_BYTES_MAX: usize = 12 << 10;
 
@@ -85,7 +83,7 @@ impl Logs {
             last = Some(line.timestamp.clone());
             events.add(line);
         };
-        let whole = self.all_lines(&events, query, &logs).await?;
+        let whole = self.all_lines(&events, query).await?;
         events.complete(whole);
         for Log { target, .. } in &logs {
             events.read(target.region.clone(), target.gateway.clone());
@@ -95,25 +93,16 @@ impl Logs {
 
     /// Returns all lines of the requests among these events. The limit, the times and the node of a
     /// query select only some of the lines of a request.
-    async fn all_lines(
-        &mut self,
-        events: &Events,
-        first: &AuditQuery,
-        read: &[Log],
-    ) -> Result<Events, Failure> {
-        let is_old =
-            |target: &Target| read.iter().any(|log| log.target == *target && log.state.is_none());
+    async fn all_lines(&mut self, events: &Events, first: &AuditQuery) -> Result<Events, Failure> {
         let mut whole = Events::default();
         for query in queries(events) {
             let log = |target: &Target| {
-                let margin = if is_old(target) { BATCHES_OLD } else { BATCHES };
                 let query = AuditQuery {
-                    since: query.since.saturating_sub(margin),
-                    until: query.until.map(|until| until + margin),
+                    since: query.since.saturating_sub(BATCHES),
+                    until: query.until.map(|until| until + BATCHES),
                     id_ends: query.id_ends.clone(),
                     limit: usize::MAX,
-                    // Only an old gateway applies the other parts.
-                    ..first.clone()
+                    ..AuditQuery::default()
                 };
                 Log::new(target.clone(), query)
             };

@@ -59,8 +59,7 @@ pub(super) async fn look(
     evidence.servers = servers;
 }
 
-/// Returns the servers that gateways can read, and that this command has not `read`. Gateways of 0.1.0
-/// decline.
+/// Returns the servers that gateways can read, and that this command has not `read`.
 async fn ask_gateways(
     evidence: &Evidence,
     gateway: &AdminConnection,

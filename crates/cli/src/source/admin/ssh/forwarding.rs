@@ -1,4 +1,4 @@
-//! Lets `ssh` forward the socket, for gateways before 0.4.0 and for accounts that may run no command.
+//! Lets `ssh` forward the socket, for accounts that may run no command.
 
 use std::{
     fs::{self, Permissions},

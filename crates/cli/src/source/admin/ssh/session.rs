@@ -141,12 +141,8 @@ impl Transcript {
     /// Returns the reason why the bridge did not start.
     pub(super) fn reason(&self) -> String {
         let from_sudo = self.lines.iter().rfind(|line| line.starts_with("sudo:"));
-        let is_old = self.lines.iter().any(|line| line.contains("unrecognized subcommand"));
-        let reason = match from_sudo.or(self.lines.first()) {
-            Some(_) if is_old => "its antiphon is older than 0.4.0",
-            Some(line) => line,
-            None => "the account may not run commands",
-        };
+        let line = from_sudo.or(self.lines.first());
+        let reason = line.map_or("the account may not run commands", String::as_str);
         format!("cannot run `antiphon gateway stdio` there: {reason}")
     }
 

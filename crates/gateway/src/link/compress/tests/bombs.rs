@@ -8,7 +8,7 @@ const SMALL: usize = 64 << 10;
 fn judged(bend: impl FnOnce(&mut Batch)) -> Result<usize, ExpandError> {
     let mut batch = Compressor::default().batch(Recorded::v1().frames(0, 16), false);
     bend(&mut batch);
-    expanded(&mut Expander::new(Compression::Zstd, SMALL), batch)
+    expanded(&mut Expander::new(SMALL), batch)
 }
 
 fn expanded(expander: &mut Expander, batch: Batch) -> Result<usize, ExpandError> {
@@ -35,7 +35,7 @@ fn a_stream_that_is_longer_than_stated_is_rejected() {
     let mut bomb = Compressor::default().batch(frame, false);
     assert!(bomb.compressed.len() < 4096, "20 MiB in {} bytes", bomb.compressed.len());
     (bomb.packed_bytes, bomb.frames_bytes) = (1000, 1000);
-    let mut expander = Expander::new(Compression::Zstd, SMALL);
+    let mut expander = Expander::new(SMALL);
     let judged = expanded(&mut expander, bomb);
     assert!(
         matches!(judged, Err(ExpandError::PackedBytes { stated: 1000, actual: 1001 })),
@@ -73,14 +73,6 @@ fn a_window_larger_than_agreed_is_refused() {
     assert_eq!(context.compress_stream2(&mut output, &mut input, flush).unwrap(), 0);
     let wide = judged(|batch| batch.compressed = compressed.into());
     assert!(matches!(wide, Err(ExpandError::Zstd(_))), "{wide:?}");
-}
-
-#[test]
-fn compression_that_was_not_agreed_upon_is_refused() {
-    let batch = Compressor::default().batch(Recorded::v1().frames(0, 16), false);
-    let mut expander = Expander::new(Compression::Off, SMALL);
-    let judged = expanded(&mut expander, batch);
-    assert!(matches!(judged, Err(ExpandError::NotAgreed)), "{judged:?}");
 }
 
 proptest! {

@@ -1,9 +1,8 @@
 //! Estimates whether replies may have been lost, from the health of the peers through which they
 //! can return.
 //!
-//! This is the fallback where replies are not counted (`parts/counting.rs`): for actions, for
-//! clients of release 0.4.0, and if a gateway on the client's broker is not permitted to answer
-//! clients.
+//! This is the fallback where replies are not counted (`parts/counting.rs`): for actions, and if a
+//! gateway on the client's broker is not permitted to answer clients.
 //!
 //! A receipt shows only that the request has arrived. The replies may take another path. Suppose
 //! that `eu-1` sends a request to `us-1`. The broker of `us` hands each reply to any of its
