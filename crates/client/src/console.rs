@@ -75,6 +75,6 @@ impl Console {
             let problem = format!("it has more than {} MiB; use a file", INPUT_BYTES_MAX >> 20);
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, problem));
         }
-        Ok(Text::decode(&bytes).content)
+        Ok(Text::parse(&bytes)?.content)
     }
 }

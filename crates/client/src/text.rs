@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use antiphon_output::screen::escape_direction_marks;
 pub(crate) use antiphon_output::text::{clean_line, cut};
 use antiphon_playbook::HERE;
+pub(crate) use antiphon_text::printable::{colour_length, without_colours};
 
 /// The maximum width of a column. One long text must not push all others away, and formatting
 /// panics for widths above 65,535.
@@ -23,31 +24,6 @@ pub(crate) fn clean(text: &str) -> Cow<'_, str> {
     // line feed. A carriage return within a line is still replaced, because it would overwrite the line.
     let lines = text.split('\n').map(|line| printable(line.trim_end_matches('\r')));
     Cow::Owned(lines.collect::<Vec<_>>().join("\n"))
-}
-
-/// Removes the sequences that set colours and styles, which Puppet prints even without a terminal.
-pub(crate) fn without_colours(text: &str) -> Cow<'_, str> {
-    if !text.contains(ESCAPE) {
-        return Cow::Borrowed(text);
-    }
-    let (mut plain, mut rest) = (String::new(), text);
-    while let Some(start) = rest.find(ESCAPE) {
-        let (before, sequence) = rest.split_at(start);
-        let length = colour_length(sequence.as_bytes());
-        plain.push_str(before);
-        plain.extend(length.is_none().then_some(ESCAPE));
-        rest = sequence.split_at(length.unwrap_or(1)).1;
-    }
-    Cow::Owned(plain + rest)
-}
-
-/// Returns the length of the colour sequence (ECMA-48's SGR) with which a text begins.
-pub(crate) fn colour_length(text: &[u8]) -> Option<usize> {
-    let parameters = text.strip_prefix(b"\x1b[")?;
-    let count = parameters.iter().position(|byte| !matches!(byte, b'0'..=b'9' | b';' | b':'))?;
-    let rest = parameters.get(count..)?.strip_prefix(b"m")?;
-    // grep and gcc also clear the rest of the line after each colour.
-    Some(text.len() - rest.strip_prefix(b"\x1b[K").unwrap_or(rest).len())
 }
 
 /// Joins the lines of a message, and replaces characters that could control the terminal. With line

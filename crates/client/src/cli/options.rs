@@ -244,7 +244,6 @@ pub struct FormatArgs {
 pub enum Format {
     /// Text.
     #[default]
-    #[value(alias = "text")]
     Table,
     /// JSON.
     Json,

@@ -228,7 +228,8 @@ fn peek(_pipe: BorrowedFd<'_>, _bytes: &mut [u8]) -> Result<usize, Errno> {
 
 /// Classifies the content of an input, of which perhaps only the beginning is available.
 fn classify(bytes: &[u8]) -> Piped {
-    let text = Text::decode(bytes).content;
+    // A list in UTF-16 without a byte-order mark must be recognised, so that it is refused and not ignored.
+    let text = Text::decode(bytes).content.replace('\0', "");
     let text = text.trim_start();
     if text.starts_with(['{', '[']) {
         let first = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>().next();

@@ -322,7 +322,9 @@ async fn printed(command: &[String], folder: &Path) -> Result<Discovered, String
     if output.stdout.is_cut {
         return Err(format!("{name} printed more than {LIST_BYTES_MAX} bytes"));
     }
-    let text = Text::decode(&output.stdout.bytes).content;
+    let text = Text::parse(&output.stdout.bytes)
+        .map_err(|error| format!("cannot read the output of {name}: {error}"))?
+        .content;
     let list =
         crate::discovery::parse_list(&text, crate::discovery::ListFormat::Guess, Path::new(name));
     list.map_err(|error| crate::one_line(&error))
