@@ -20,6 +20,7 @@ mod playbook;
 mod problem;
 mod read;
 mod request;
+mod rules;
 mod run;
 mod simulate;
 mod template;
@@ -38,6 +39,7 @@ pub use playbook::{
 };
 pub use problem::{Problem, Problems, suggestion};
 pub use request::Request;
+pub use rules::{Revision, Rules};
 pub use run::{
     Action, Answer, AskId, Asked, Decision, Event, HERE, Judged, Left, Midway, News, Outcome,
     Purpose, Region, Run, Secrets, Setup, Verdict,

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::{Fleet, InputKind, Playbook, Values, template::names};
+use crate::{Fleet, InputKind, Playbook, Rules, Values, template::names};
 
 /// The data that a run needs in addition to its playbook.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -24,6 +24,9 @@ pub struct Setup {
     /// replayed without the secrets if these are known.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub decided: BTreeMap<String, bool>,
+    /// The rules by which the run began.
+    #[serde(default = "Rules::unrecorded")]
+    pub rules: Rules,
 }
 
 /// The treatment of secret inputs.

@@ -1,0 +1,41 @@
+//! The rules by which a run began.
+//!
+//! A stored run is restored by replaying its journal, and that works only if the state machine makes the same
+//! decisions as before. So each run records its rules, and keeps them when a later release shows, resumes or
+//! undoes it. A change that alters a decision must apply only from a new [`Revision`] on.
+
+use serde::{Deserialize, Serialize};
+
+/// The rules of a run. The default is the rules of a new run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rules {
+    /// The release whose decisions the state machine makes.
+    pub revision: Revision,
+    /// False if a step without `follow` is treated as one with `follow: false`. That also applies to the new
+    /// runs of a job that 0.10.0 or an earlier release has created.
+    pub follows_by_default: bool,
+}
+
+/// The releases that have changed the rules, from the oldest to the latest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Revision {
+    /// 0.10.0, and all releases before it.
+    #[serde(rename = "0.10.0")]
+    V0_10,
+    /// 0.11.0.
+    #[serde(rename = "0.11.0")]
+    V0_11,
+}
+
+impl Rules {
+    /// Returns the rules of a run that has not recorded any.
+    pub fn unrecorded() -> Self {
+        Self { revision: Revision::V0_10, follows_by_default: false }
+    }
+}
+
+impl Default for Rules {
+    fn default() -> Self {
+        Self { revision: Revision::V0_11, follows_by_default: true }
+    }
+}
