@@ -29,17 +29,31 @@ impl Webhook<'_> {
         self.send(&Client::new(Some(Arc::new(tls))).with_proxies(), timeout).await
     }
 
-    async fn send(&self, client: &Client, timeout: Duration) -> Result<Value, String> {
-        let mut request = Request::builder().method(self.method).uri(self.url);
+    /// Builds the HTTP request. The error has neither the URL nor a header's value, which may be secret.
+    pub(super) fn request(&self) -> Result<Request<Bytes>, String> {
+        // A builder reports only its first error, and does not name the header.
+        let mut request = Request::builder().method(self.method);
+        if request.method_ref().is_none() {
+            return Err(format!("{:?} is not an HTTP method", self.method));
+        }
         for (name, value) in self.headers {
             request = request.header(name, value);
+            if request.headers_ref().is_none() {
+                return Err(format!(
+                    "cannot send header {name}: its name must be one word, and both name and value must be printable ASCII; put other text into body"
+                ));
+            }
         }
         let has_type = self.headers.keys().any(|name| name.eq_ignore_ascii_case("content-type"));
         if self.body.is_some() && !has_type {
             request = request.header("content-type", "application/json");
         }
-        let body = self.body.map(Value::to_string).unwrap_or_default();
-        let request = request.body(Bytes::from(body)).map_err(|error| error.to_string())?;
+        let body = Bytes::from(self.body.map(Value::to_string).unwrap_or_default());
+        request.uri(self.url).body(body).map_err(|error| format!("the URL is invalid: {error}"))
+    }
+
+    async fn send(&self, client: &Client, timeout: Duration) -> Result<Value, String> {
+        let request = self.request()?;
         // The rest of the URL may contain secrets.
         let host = request.uri().host().unwrap_or_default().to_owned();
         let answer = client.send_and_follow(request, TimeLimit::Whole(timeout)).await;
