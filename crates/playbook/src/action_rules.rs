@@ -44,6 +44,7 @@ const SPECIAL_ACTIONS: &[(&str, &str, ActionRules)] = &[
             failure: Some(COMMAND_FAILURE),
             answer_output: Some("exitcode"),
             followed: Some(FollowedKind::ShellRun),
+            script_input: Some("command"),
             reply_time: ReplyTime::AfterTimeoutInput,
             ..ORDINARY
         },
@@ -54,6 +55,7 @@ const SPECIAL_ACTIONS: &[(&str, &str, ActionRules)] = &[
         ActionRules {
             followed: Some(FollowedKind::ShellStart),
             may_start_daemon: true,
+            script_input: Some("command"),
             // The agent's DDL declares the three minutes of `run`.
             reply_time: ReplyTime::AtMost(Duration::from_secs(20)),
             ..ORDINARY
@@ -62,11 +64,12 @@ const SPECIAL_ACTIONS: &[(&str, &str, ActionRules)] = &[
 ];
 
 /// The rules of all other actions.
-const ORDINARY: ActionRules = ActionRules {
+pub(crate) const ORDINARY: ActionRules = ActionRules {
     failure: None,
     answer_output: None,
     followed: None,
     may_start_daemon: false,
+    script_input: None,
     reply_time: ReplyTime::Declared,
     is_already_so: |_, _| false,
     already_so_message: None,
@@ -90,6 +93,8 @@ pub struct ActionRules {
     pub followed: Option<FollowedKind>,
     /// True if the work may be meant never to end.
     pub may_start_daemon: bool,
+    /// The input that a shell on the node executes.
+    script_input: Option<&'static str>,
     reply_time: ReplyTime,
     /// The function behind [`Self::is_already_so`], which gets the inputs and the outputs.
     is_already_so: fn(&Data, &Data) -> bool,
@@ -162,6 +167,11 @@ impl ActionRules {
     /// Returns true if a node replies at once, and only polls show how its work ends.
     pub fn runs_in_background(&self) -> bool {
         self.followed.is_some_and(FollowedKind::runs_in_background)
+    }
+
+    /// Returns true if a shell on the node executes this input. The names of inputs may have any case.
+    pub fn is_script(&self, input: &str) -> bool {
+        self.script_input.is_some_and(|name| name.eq_ignore_ascii_case(input))
     }
 
     /// Returns how long a node may need for its reply. `declared` is the timeout in the agent's DDL, and

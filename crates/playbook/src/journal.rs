@@ -25,6 +25,8 @@ pub enum Record {
     },
     /// The time at the next event, in seconds since 1970. Only runs with `${batch.started}` have it.
     Clock(u64),
+    /// The point from which a run of 0.10.0 or earlier skips the requests that pass text from nodes to a shell.
+    SkipUnsafe,
     /// A request that the driver is about to send, without secrets.
     Asked(Asked),
     /// The start of followed work on a node, by which the driver finds that work again after a
@@ -137,6 +139,7 @@ pub fn replay(
                 }
             }
             Record::Clock(seconds) => run.set_clock(*seconds),
+            Record::SkipUnsafe => run.skip_unsafe_requests(),
             Record::Asked(asked) => {
                 let same = |expected: &Asked| {
                     (expected.id, &expected.step, &expected.nodes)

@@ -22,6 +22,7 @@ mod read;
 mod request;
 mod rules;
 mod run;
+mod script;
 mod simulate;
 mod template;
 mod waves;

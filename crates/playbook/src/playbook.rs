@@ -10,7 +10,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition, Count, Input, Name, Problems, Request, natural, read,
+    Condition, Count, Input, Name, Problem, Problems, Request, Rules, natural, read,
     template::{BATCH_NODES, Values, expand_text, uses},
 };
 
@@ -35,6 +35,10 @@ pub struct Playbook {
     pub on_failure: Steps,
     /// The steps that run at the end in any case.
     pub always: Steps,
+    /// The rules by which the text was parsed.
+    pub rules: Rules,
+    /// The parts of the text that are valid, but probably not what the author means.
+    pub warnings: Vec<Problem>,
 }
 
 /// Steps in order. They are reference-counted, because runs share them with the playbook.
@@ -114,7 +118,8 @@ pub struct Step {
     pub allow_failed: Count,
     /// The request that undoes the step.
     pub undo: Option<Request>,
-    /// The key `follow`. `None` if the author has not decided about it.
+    /// The key `follow`. `None` if the action's default applies. With `Some(false)`, only the status of a reply
+    /// and the step's conditions decide whether a node has succeeded.
     pub follow: Option<bool>,
     /// The key `follow` of the undo, or else the one that the undo inherits.
     pub undo_follow: Option<bool>,
@@ -221,9 +226,14 @@ pub enum Confirm {
 }
 
 impl Playbook {
-    /// Parses a playbook.
+    /// Parses a playbook for a new run.
     pub fn parse(text: &str) -> Result<Self, Problems> {
-        read::playbook(text)
+        Self::parse_by(text, Rules::default())
+    }
+
+    /// Parses a playbook by the rules of a stored run, or of a job that exists.
+    pub fn parse_by(text: &str, rules: Rules) -> Result<Self, Problems> {
+        read::playbook(text, rules)
     }
 
     /// Returns all steps, including nested ones, in the order of the file.
@@ -265,6 +275,12 @@ impl Step {
     pub fn concerns_nodes(&self) -> bool {
         matches!(&self.work, Work::Request(request) if request.is_for_nodes())
             || self.uses(BATCH_NODES)
+    }
+
+    /// Returns true if the step waits for work in the background, although it has no `follow`.
+    pub fn follows_background_work_by_default(&self) -> bool {
+        self.follow.is_none()
+            && matches!(&self.work, Work::Request(request) if request.rules().runs_in_background())
     }
 
     /// Returns true if the step's request, undo or conditions have the placeholder with this name.

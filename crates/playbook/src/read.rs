@@ -3,6 +3,7 @@
 
 mod inputs;
 mod nodes;
+mod request;
 mod rollout;
 mod step;
 mod table;
@@ -10,14 +11,19 @@ mod table;
 use std::collections::BTreeMap;
 
 use self::table::{Field, Reader, Table};
-use crate::{Input, Playbook, Problem, Problems, Steps, problem::suggestion, yaml};
+use crate::{
+    Input, Playbook, Problem, Problems, Rules, Steps,
+    problem::suggestion,
+    template::{ERROR, FAILED},
+    yaml,
+};
 
 /// The version of the format.
 const VERSION: i64 = 1;
 
-pub(crate) fn playbook(text: &str) -> Result<Playbook, Problems> {
+pub(crate) fn playbook(text: &str, rules: Rules) -> Result<Playbook, Problems> {
     let root = yaml::parse(text).map_err(|problem| Problems(vec![problem]))?;
-    let mut reader = Reader::default();
+    let mut reader = Reader { rules, ..Reader::default() };
     let playbook = read(&mut reader, &root);
     let mut problems = reader.problems;
     problems.sort();
@@ -55,7 +61,7 @@ fn read(reader: &mut Reader, root: &yaml::Node) -> Option<Playbook> {
         field.map_or_else(Steps::default, |field| step::steps(reader, &field, place, key))
     };
     let on_success = hook(reader, "on_success");
-    reader.names.extend(["failed".to_owned(), "error".to_owned()]);
+    reader.names.extend([FAILED, ERROR].map(str::to_owned));
     let on_failure = hook(reader, "on_failure");
     let always = hook(reader, "always");
     reader.finish(table, "a playbook");
@@ -69,6 +75,8 @@ fn read(reader: &mut Reader, root: &yaml::Node) -> Option<Playbook> {
         on_success,
         on_failure,
         always,
+        rules: reader.rules,
+        warnings: std::mem::take(&mut reader.warnings),
     })
 }
 

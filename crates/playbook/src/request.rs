@@ -3,14 +3,20 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
+    time::Duration,
 };
 
+use antiphon_text::untyped_value;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::{
-    Mask,
-    template::{Values, as_text, expand_argument, expand_text, expand_value, uses, value_uses},
+    ActionRules, Mask,
+    action_rules::ORDINARY,
+    template::{
+        Values, as_text, expand_argument, expand_script, expand_text, expand_value, uses,
+        value_uses,
+    },
 };
 
 /// A request to nodes, or an operation on this host.
@@ -68,14 +74,31 @@ impl Request {
         matches!(self, Self::Action { .. } | Self::Task { .. })
     }
 
+    /// Returns the rules by which the replies are judged. Only actions can have special ones.
+    pub fn rules(&self) -> &'static ActionRules {
+        match self {
+            Self::Action { agent, action, .. } => ActionRules::of(agent, action),
+            Self::Task { .. } | Self::Command { .. } | Self::Webhook { .. } => &ORDINARY,
+        }
+    }
+
+    /// Returns how long a node may need for its reply, if its agent has this timeout. The placeholders of the
+    /// request must have been replaced.
+    pub fn reply_time(&self, declared: Duration) -> Duration {
+        let Self::Action { inputs, .. } = self else { return declared };
+        // The driver converts the inputs in the same way, by the agent's DDL.
+        let converted = |(name, value): (&String, &Value)| {
+            (name.to_lowercase(), untyped_value(&as_text(value)))
+        };
+        self.rules().reply_time(declared, &inputs.iter().map(converted).collect(), declared)
+    }
+
     /// Returns true for work that takes minutes, and that a resumed run can find again on its nodes instead
-    /// of repeating it: a task, or a followed Puppet run or `shell.start`.
+    /// of repeating it: a task, or followed work that runs in the background.
     pub(crate) fn outlasts_its_reply(&self) -> bool {
         match self {
             Self::Task { .. } => true,
-            Self::Action { agent, action, follow, .. } => {
-                *follow && (agent == "puppet" || action == "start")
-            }
+            Self::Action { follow, .. } => *follow && self.rules().runs_in_background(),
             Self::Command { .. } | Self::Webhook { .. } => false,
         }
     }
@@ -102,6 +125,14 @@ impl Request {
             (self, &mut expanded)
         {
             *program = written.iter().flat_map(|text| expand_argument(text, values)).collect();
+        }
+        if let (Self::Action { inputs: written, .. }, Self::Action { inputs, .. }) =
+            (self, &mut expanded)
+        {
+            let scripts = written.iter().filter(|(name, _)| self.rules().is_script(name));
+            inputs.extend(
+                scripts.map(|(name, script)| (name.clone(), expand_script(script, values))),
+            );
         }
         expanded
     }

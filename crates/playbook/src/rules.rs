@@ -11,9 +11,10 @@ use serde::{Deserialize, Serialize};
 pub struct Rules {
     /// The release whose decisions the state machine makes.
     pub revision: Revision,
-    /// False if a step without `follow` is treated as one with `follow: false`. That also applies to the new
+    /// True if a step without `follow` is treated as one with `follow: false`. That also applies to the new
     /// runs of a job that 0.10.0 or an earlier release has created.
-    pub follows_by_default: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_only_if_written: bool,
 }
 
 /// The releases that have changed the rules, from the oldest to the latest.
@@ -30,12 +31,16 @@ pub enum Revision {
 impl Rules {
     /// Returns the rules of a run that has not recorded any.
     pub fn unrecorded() -> Self {
-        Self { revision: Revision::V0_10, follows_by_default: false }
+        Self { revision: Revision::V0_10, follows_only_if_written: true }
+    }
+
+    pub(crate) fn is_unrecorded(&self) -> bool {
+        *self == Self::unrecorded()
     }
 }
 
 impl Default for Rules {
     fn default() -> Self {
-        Self { revision: Revision::V0_11, follows_by_default: true }
+        Self { revision: Revision::V0_11, follows_only_if_written: false }
     }
 }

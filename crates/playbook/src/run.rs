@@ -18,6 +18,7 @@ mod requests;
 mod rolling;
 mod secrets;
 mod setup;
+mod unsafe_steps;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -73,6 +74,8 @@ pub struct Run {
     unknown: BTreeMap<Name, Vec<String>>,
     /// True if a rollout has continued without counting a node on which Puppet is disabled.
     has_passed_over_disabled_nodes: bool,
+    /// True once an older run must no longer pass text from nodes to a shell.
+    skips_unsafe_requests: bool,
     last_id: u64,
     /// The reason for a stop request.
     stopping: Option<String>,
@@ -133,6 +136,7 @@ impl Run {
             cut_short: BTreeSet::new(),
             unknown: BTreeMap::new(),
             has_passed_over_disabled_nodes: false,
+            skips_unsafe_requests: false,
             last_id: 0,
             stopping: None,
             error: None,
@@ -304,6 +308,7 @@ impl Run {
     fn on_resumed(&mut self, published: bool, decision: Option<Decision>, out: &mut Vec<Action>) {
         // The run may have been stopped and interrupted before it started.
         self.on_started();
+        self.drop_unsafe_request(out);
         let is_stopped = self.is_stopped().is_some();
         match &mut self.active {
             Some(Active::Asking(asking)) if is_stopped && asking.purpose == Purpose::Do => {
@@ -395,7 +400,7 @@ impl Run {
         AskId(self.last_id)
     }
 
-    /// Returns the maximum time to wait for answers to a request.
+    /// Returns the maximum time to wait for answers to a request, whose placeholders have been replaced.
     fn timeout(&self, step: &Step, request: &Request) -> Duration {
         const TASK: Duration = Duration::from_secs(30 * 60);
         const COMMAND: Duration = Duration::from_secs(10 * 60);
@@ -404,7 +409,7 @@ impl Run {
         step.timeout.unwrap_or_else(|| match request {
             Request::Action { .. } if request.outlasts_its_reply() => TASK,
             Request::Action { agent, .. } => {
-                self.setup.timeouts.get(agent).copied().unwrap_or(ACTION)
+                request.reply_time(self.setup.timeouts.get(agent).copied().unwrap_or(ACTION))
             }
             Request::Task { .. } => TASK,
             Request::Command { .. } => COMMAND,

@@ -13,6 +13,12 @@ pub type Values = BTreeMap<String, Value>;
 pub const BATCH_NODES: &str = "batch.nodes";
 /// The placeholder for the time at which the current batch began, in seconds since 1970.
 pub const BATCH_STARTED: &str = "batch.started";
+/// The placeholder for the region that a `check` is about.
+pub(crate) const REGION: &str = "region";
+/// The placeholder for the names of the failed nodes.
+pub(crate) const FAILED: &str = "failed";
+/// The placeholder for the first error of the run.
+pub(crate) const ERROR: &str = "error";
 
 enum Piece<'a> {
     Text(&'a str),
@@ -46,6 +52,32 @@ pub(crate) fn check_value(text: &str, known: &BTreeSet<String>) -> Result<(), St
     if is_batch_nodes(text) && known.contains(BATCH_NODES) { Ok(()) } else { check(text, known) }
 }
 
+/// Checks the placeholders of a shell command, in which `${batch.nodes}` becomes one word for each node.
+pub(crate) fn check_script(text: &str, known: &BTreeSet<String>) -> Result<(), String> {
+    let mut pieces = pieces(text)?;
+    pieces.retain(|piece| !matches!(piece, Piece::Text("")));
+    let is_blank = |letter: char| letter.is_ascii_whitespace();
+    for (index, piece) in pieces.iter().enumerate() {
+        let Piece::Name(name) = piece else { continue };
+        if *name != BATCH_NODES || !known.contains(BATCH_NODES) {
+            check_name(name, known)?;
+            continue;
+        }
+        let before = index.checked_sub(1).and_then(|index| pieces.get(index));
+        let begins_word =
+            before.is_none_or(|it| matches!(it, Piece::Text(t) if t.ends_with(is_blank)));
+        let after = pieces.get(index + 1);
+        let ends_word =
+            after.is_none_or(|it| matches!(it, Piece::Text(t) if t.starts_with(is_blank)));
+        if !(begins_word && ends_word) {
+            return Err(format!(
+                "${{{name}}} becomes one whole word for each node, so it needs a blank or the end of the command on each side"
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// Returns true if a text is `${batch.nodes}`, and nothing else.
 pub(crate) fn is_batch_nodes(text: &str) -> bool {
     only_name(&pieces(text).unwrap_or_default()) == Some(BATCH_NODES)
@@ -62,32 +94,66 @@ fn only_name<'a>(pieces: &[Piece<'a>]) -> Option<&'a str> {
 
 /// Checks that every placeholder in a text has a known name, and can be part of a text.
 pub(crate) fn check(text: &str, known: &BTreeSet<String>) -> Result<(), String> {
-    for piece in pieces(text)? {
-        let Piece::Name(name) = piece else { continue };
-        if name == BATCH_NODES && known.contains(name) {
-            // Nodes choose their own names, which must not reach a shell or a URL as part of a text.
-            return Err(format!(
-                "${{{name}}} is a list, so it must be a whole argument of a command, or a whole value in inputs or body"
-            ));
-        }
-        if known.contains(name) {
-            continue;
-        }
-        if [BATCH_NODES, BATCH_STARTED].contains(&name) {
-            return Err(format!("${{{name}}} is known only in the steps of a rollout"));
-        }
-        let input = format!("inputs.{name}");
-        let near = known.get(&input).map(String::as_str);
-        let near = near.or_else(|| suggestion(name, known.iter().map(String::as_str)));
-        return Err(match near {
-            Some(near) => format!("${{{name}}} is not known; did you mean ${{{near}}}?"),
-            None => {
-                let names: Vec<_> = known.iter().map(String::as_str).collect();
-                format!("${{{name}}} is not known here; the known names are {}", names.join(", "))
-            }
-        });
+    pieces(text)?.into_iter().try_for_each(|piece| match piece {
+        Piece::Name(name) => check_name(name, known),
+        Piece::Text(_) => Ok(()),
+    })
+}
+
+fn check_name(name: &str, known: &BTreeSet<String>) -> Result<(), String> {
+    if name == BATCH_NODES && known.contains(name) {
+        // Nodes choose their own names, which must not become a part of a longer word or of a URL.
+        return Err(format!(
+            "${{{name}}} is a list, so it must be a whole argument of a command, or a whole value in inputs or body"
+        ));
     }
-    Ok(())
+    if known.contains(name) {
+        return Ok(());
+    }
+    if [BATCH_NODES, BATCH_STARTED].contains(&name) {
+        return Err(format!("${{{name}}} is known only in the steps of a rollout"));
+    }
+    let input = format!("inputs.{name}");
+    let near = known.get(&input).map(String::as_str);
+    let near = near.or_else(|| suggestion(name, known.iter().map(String::as_str)));
+    Err(match near {
+        Some(near) => format!("${{{name}}} is not known; did you mean ${{{near}}}?"),
+        None => {
+            let names: Vec<_> = known.iter().map(String::as_str).collect();
+            format!("${{{name}}} is not known here; the known names are {}", names.join(", "))
+        }
+    })
+}
+
+/// Describes the first known placeholder that a text has as `{{ name }}` or `$name`, where it is not replaced.
+/// `variables` are the environment variables that `$name` may mean instead.
+pub(crate) fn other_syntax(
+    text: &str,
+    known: &BTreeSet<String>,
+    variables: &BTreeSet<String>,
+) -> Option<String> {
+    let is_in_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
+    let begins_with = |rest: &str, name: &str| {
+        rest.strip_prefix(name).is_some_and(|after| !after.starts_with(is_in_name))
+    };
+    let in_braces = text.split("{{").skip(1).find_map(|rest| {
+        // Choria's playbooks have three braces, and Ansible's name an input without a prefix.
+        let rest = rest.trim_start_matches(['{', ' ']);
+        let name = known.iter().find(|name| {
+            begins_with(rest, name)
+                || name.strip_prefix("inputs.").is_some_and(|input| begins_with(rest, input))
+        })?;
+        Some(format!("{{{{ … }}}} is not a placeholder, and stays as it is: write ${{{name}}}"))
+    });
+    let is_variable = |name: &String| {
+        variables.contains(name) || (!name.contains('.') && text.contains(&format!("{name}=")))
+    };
+    in_braces.or_else(|| {
+        text.split('$').skip(1).find_map(|rest| {
+            let name = known.iter().find(|name| begins_with(rest, name) && !is_variable(name))?;
+            Some(format!("${name} is not a placeholder, and stays as it is: write ${{{name}}}"))
+        })
+    })
 }
 
 /// Returns the names of the placeholders in a text.
@@ -138,6 +204,17 @@ pub(crate) fn expand_argument(text: &str, values: &Values) -> Vec<String> {
         Some(nodes) => nodes.iter().map(as_text).collect(),
         None => vec![as_text(&value)],
     }
+}
+
+/// Replaces the placeholders in a shell command. `${batch.nodes}` becomes the names of the nodes, joined by blanks.
+pub(crate) fn expand_script(script: &Value, values: &Values) -> Value {
+    let mut values = values.clone();
+    if let Some(nodes) = values.get_mut(BATCH_NODES)
+        && let Some(names) = nodes.as_array()
+    {
+        *nodes = names.iter().map(as_text).collect::<Vec<_>>().join(" ").into();
+    }
+    expand_value(script, &values)
 }
 
 /// Returns true if some string in a value has the placeholder with this name.

@@ -3,6 +3,7 @@
 mod begin;
 mod duplicates;
 mod error;
+mod existing_job;
 mod facts;
 mod finish;
 mod intent;
@@ -148,10 +149,13 @@ impl TasksFromArgs {
 
 /// Reads and parses a playbook. The error lists every mistake in it.
 fn read(path: &Path) -> Result<(String, Playbook), PlaybookError> {
-    let text = read_sound_text(path)
-        .map_err(|source| PlaybookError::Read { path: path.to_owned(), source })?;
+    let text = read_text(path)?;
     let playbook = Playbook::parse(&text).map_err(|problems| wrong(path, problems.0))?;
     Ok((text, playbook))
+}
+
+fn read_text(path: &Path) -> Result<String, PlaybookError> {
+    read_sound_text(path).map_err(|source| PlaybookError::Read { path: path.to_owned(), source })
 }
 
 fn wrong(path: &Path, problems: Vec<Problem>) -> PlaybookError {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use antiphon_playbook::Revision;
 use data_encoding::HEXLOWER;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
@@ -45,6 +46,9 @@ pub(crate) struct Definition {
     pub(crate) begun_ms: u64,
     /// The time after its beginning for which `--job` continues the job.
     pub(crate) lifetime_ms: u64,
+    /// The rules of the release that has begun the job. `None` before 0.11.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) revision: Option<Revision>,
 }
 
 /// A salted digest, by which inputs are recognised without being stored.
@@ -162,6 +166,7 @@ mod tests {
             user: User::default(),
             begun_ms: 0,
             lifetime_ms: 0,
+            revision: None,
         });
         let other = Inputs { all: json!({"token": "new"}), ..inputs.clone() };
 

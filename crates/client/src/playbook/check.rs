@@ -4,16 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use antiphon_playbook::{Condition, Playbook, Problem, Request, Step, Values, Work, as_text};
+use antiphon_playbook::{
+    ActionRules, Condition, Playbook, Problem, Request, Step, Values, Work, as_text,
+};
 use serde_json::{Map, Value};
 
+use super::webhook::Webhook;
 use crate::ddl::{Action, AgentDdl, InputError, find, load};
 use crate::rollout::followed_work;
 
 /// The names that have a value only while a playbook runs.
 const LATER: [&str; 3] = ["region", "failed", "error"];
 
-/// Returns every request that agents would reject, and every invalid condition. `values` contains
+/// Returns every request that agents would reject or that cannot be sent, and every invalid condition. `values` contains
 /// the known values. An input is not checked if it refers to an unknown value.
 pub fn check(playbook: &Playbook, values: &Values, libraries: &[PathBuf]) -> Vec<Problem> {
     let mut problems = Vec::new();
@@ -22,8 +25,9 @@ pub fn check(playbook: &Playbook, values: &Values, libraries: &[PathBuf]) -> Vec
         problems.extend(check_conditions(&step, values, &masked));
         let Work::Request(request) = &step.work else { continue };
         let undo = step.undo.as_ref().map(|undo| ("undo", undo, [].as_slice()));
+        let key = if request.is_for_nodes() { "action" } else { "webhook" };
         for (key, request, expect) in
-            [("action", request, step.expect.as_slice())].into_iter().chain(undo)
+            [(key, request, step.expect.as_slice())].into_iter().chain(undo)
         {
             if let Err(message) = check_request(request, expect, (values, &masked), libraries) {
                 problems.push(Problem { line: step.line, key: place(&step, key), message });
@@ -40,7 +44,7 @@ pub fn timeouts(
     more: Duration,
 ) -> BTreeMap<String, Duration> {
     let steps = playbook.all_steps();
-    let requests = steps.iter().flat_map(|step| requests(step));
+    let requests = steps.iter().flat_map(|step| step.requests());
     let agents = requests.filter_map(|request| match request {
         Request::Action { agent, .. } => Some(agent),
         Request::Task { .. } | Request::Command { .. } | Request::Webhook { .. } => None,
@@ -84,12 +88,23 @@ fn check_request(
     (values, masked): (&Values, &Values),
     libraries: &[PathBuf],
 ) -> Result<(), String> {
-    let Request::Action { agent, .. } = request else { return Ok(()) };
+    let Request::Action { agent, .. } = request else { return check_webhook(request, values) };
     let loaded = load(agent, libraries).map_err(|error| error.to_string())?;
     check_action(request, expect, (values, masked), &loaded.ddl).map_err(|refusal| {
         // The damaged file may be the one that describes what is refused.
         loaded.warning().map(|warning| format!("{refusal} ({warning})")).unwrap_or(refusal)
     })
+}
+
+fn check_webhook(request: &Request, values: &Values) -> Result<(), String> {
+    let (Request::Webhook { url, .. }, Request::Webhook { method, headers, .. }) =
+        (request, request.expand(values))
+    else {
+        return Ok(());
+    };
+    // An input may leave the URL empty, together with a condition that skips the step.
+    let url = if url.contains("${") { "/" } else { url };
+    Webhook { url, method: &method, headers: &headers, body: None }.request().map(drop)
 }
 
 fn check_action(
@@ -104,12 +119,10 @@ fn check_action(
         _ if !follow => described.clone(),
         Some(work) => work.with_result_outputs(described.clone()),
         None => {
-            return Err(
-                "follow works only with puppet.runonce, shell.start and shell.run".to_owned()
-            );
+            return Err(format!("follow works only with {}", ActionRules::followed_actions('.')));
         }
     };
-    for (name, written) in inputs {
+    for (name, written) in inputs.iter().filter(|(name, _)| !request.rules().is_script(name)) {
         let is_list =
             written.as_str().is_some_and(|text| text.replace(' ', "") == "${batch.nodes}");
         if is_list && action.input.get(&name.to_lowercase()).is_some_and(|it| it.kind != "array") {
@@ -127,7 +140,14 @@ fn check_action(
         Err(error) => return Err(error.to_string()),
         Ok(_) => {}
     }
-    expect.iter().try_for_each(|condition| check_output(action, condition))
+    expect.iter().try_for_each(|condition| {
+        check_output(action, condition).map_err(|error| match check_output(described, condition) {
+            Ok(()) => format!(
+                "{error}; to test the first reply instead of the result, write follow: false"
+            ),
+            Err(_) => error,
+        })
+    })
 }
 
 /// Returns the conditions whose regular expression is invalid with these values.
@@ -169,10 +189,4 @@ pub(super) fn is_open(written: &Value, values: &Values) -> bool {
 
 fn pairs(inputs: &Map<String, Value>) -> Vec<String> {
     inputs.iter().map(|(name, value)| format!("{name}={}", as_text(value))).collect()
-}
-
-/// Returns the request of a step and the one that undoes it, if it has them.
-pub(super) fn requests(step: &Step) -> impl Iterator<Item = &Request> {
-    let request = if let Work::Request(request) = &step.work { Some(request) } else { None };
-    request.into_iter().chain(&step.undo)
 }

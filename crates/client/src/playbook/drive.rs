@@ -67,16 +67,21 @@ impl Driver {
         inputs: Map<String, Value>,
         stop: CancellationToken,
     ) -> Result<(Self, Taken), DriveError> {
-        let journal = folder.open_journal()?;
+        let mut journal = folder.open_journal()?;
         let records = folder.records()?;
         let mut setup = begun.setup.clone();
         setup.inputs = inputs;
-        let replayed = replay(playbook, setup, &records)?;
+        let mut replayed = replay(playbook, setup, &records)?;
+        if replayed.run.may_send_unsafe_requests() {
+            journal.write(&Record::SkipUnsafe)?;
+            replayed.run.skip_unsafe_requests();
+        }
         folder.clear_stop();
         // The clock of a run continues while no process executes the run.
         let at = replayed.at.max(since(begun.at_ms));
-        let at = if records.is_empty() { Duration::ZERO } else { at };
-        let taken = Taken { is_new: records.is_empty(), published: replayed.published };
+        let is_new = records.iter().all(|record| *record == Record::SkipUnsafe);
+        let at = if is_new { Duration::ZERO } else { at };
+        let taken = Taken { is_new, published: replayed.published };
         let driver = Self {
             run: replayed.run,
             journal,
@@ -265,7 +270,7 @@ impl Driver {
                 // This comes before the journal, so that runs of earlier releases replay unchanged.
                 if let Event::Answered { answer, .. } = &mut event
                     && (self.is_reversal || asked.purpose == Purpose::Undo)
-                    && answer.is_already_enabled(&asked.request)
+                    && answer.reports_already_so(&asked.request)
                 {
                     answer.status = 0;
                 }

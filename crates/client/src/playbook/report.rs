@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use antiphon_playbook::journal::{JournalError, Record, replay};
 use antiphon_playbook::{
-    Action, Answer, AskId, Asked, Event, HERE, Left, Midway, Name, Playbook, Purpose, Verdict,
+    Action, Answer, AskId, Asked, Event, HERE, Left, Midway, Name, Playbook, Purpose, Revision,
+    Verdict,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -83,6 +84,11 @@ pub struct Report {
     #[serde(skip_serializing_if = "Midway::is_empty")]
     #[schemars(extend("$comment" = "since 0.10.0"))]
     pub(crate) midway: Midway,
+    /// The nodes with a Puppet run that counts as a success, although they returned no log to confirm it. Left
+    /// out if there are none.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    #[schemars(extend("$comment" = "since 0.11.0"))]
+    pub(crate) unconfirmed: BTreeSet<Name>,
     /// Those of the skipped nodes that went offline during the run.
     #[serde(skip)]
     pub(crate) went_offline: BTreeSet<Name>,
@@ -189,6 +195,8 @@ impl Report {
             }
         });
         let went_offline = replayed.run.missed().clone();
+        let mut unconfirmed = unconfirmed(begun, records);
+        unconfirmed.retain(|node| !outcome.failed.contains_key(node));
         Ok(Self {
             schema: SCHEMA,
             run: begun.setup.id.clone(),
@@ -212,6 +220,7 @@ impl Report {
             missed: by_region(&went_offline, begun),
             job: None,
             midway: replayed.run.midway(),
+            unconfirmed,
             went_offline,
         })
     }
@@ -337,10 +346,24 @@ fn requests(begun: &Begun, records: &[Record]) -> Vec<Requested> {
                 }
             }
             Record::Event { at, .. } => now = *at,
-            Record::Clock(_) | Record::Started { .. } => {}
+            Record::Clock(_) | Record::SkipUnsafe | Record::Started { .. } => {}
         }
     }
     requests
+}
+
+/// Returns the nodes with an unconfirmed result. By the rules of 0.10.0, that is a success like any other.
+fn unconfirmed(begun: &Begun, records: &[Record]) -> BTreeSet<Name> {
+    if begun.setup.rules.revision < Revision::V0_11 {
+        return BTreeSet::new();
+    }
+    let node = |record: &Record| {
+        let Record::Event { event: Event::Answered { node, answer, .. }, .. } = record else {
+            return None;
+        };
+        answer.is_unconfirmed.then(|| node.clone())
+    };
+    records.iter().filter_map(node).collect()
 }
 
 /// Removes the missed nodes from requests, because these were never sent to them.

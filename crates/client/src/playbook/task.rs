@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use antiphon_playbook::{Answer, AskId, Asked, Playbook, Problem, Request, Values, Work};
 use serde_json::{Map, Value};
 
-use super::check::{is_open, requests};
+use super::check::is_open;
 use crate::one_line;
 use crate::tasks::{Inputs, Noop, Outcome, Source, State, Task, TaskId, TaskName};
 
@@ -114,5 +114,5 @@ pub(super) fn answer(outcome: &Outcome) -> Answer {
 /// Returns true if a playbook runs tasks.
 pub fn has_tasks(playbook: &Playbook) -> bool {
     let is_task = |request: &Request| matches!(request, Request::Task { .. });
-    playbook.all_steps().iter().any(|step| requests(step).any(is_task))
+    playbook.all_steps().iter().any(|step| step.requests().any(is_task))
 }

@@ -1,71 +1,72 @@
-//! Finds the steps of a valid playbook whose failure would go unnoticed, or whose success cannot occur.
+//! Finds the steps of a valid playbook that probably do not do what their author expects.
 
-use std::sync::Arc;
+use std::time::Duration;
 
-use antiphon_playbook::{Condition, Operator, Playbook, Problem, Request, Step, Values, Work};
+use antiphon_playbook::{
+    BATCH_STARTED, Condition, Operator, Playbook, Problem, Request, Step, Values, Work,
+};
 use serde_json::json;
 
 use super::check::{is_open, place};
 use crate::rollout::{RESULT, followed_work};
 
-const DECIDE: &str = "add follow: true, or follow: false to accept that";
-
-/// Returns the warnings about a playbook. `values` has the known values, without secrets.
+/// Returns the warnings about a playbook, in the order of their lines. `values` has the known values, without
+/// secrets.
 pub(crate) fn warnings(playbook: &Playbook, values: &Values) -> Vec<Problem> {
-    let mut warnings = Vec::new();
-    let steps = playbook.all_steps();
-    let checks: Vec<_> = steps.iter().flat_map(|step| check_of(step)).collect();
-    let is_check = |step: &Arc<Step>| {
-        !step.expect.is_empty() || checks.iter().any(|check| Arc::ptr_eq(check, step))
-    };
-    let last_check = steps.iter().rposition(is_check);
-    for (index, step) in steps.iter().enumerate() {
+    let mut warnings = playbook.warnings.clone();
+    for step in playbook.all_steps() {
         let Work::Request(request) = &step.work else { continue };
         let mut warn = |key, message| {
-            warnings.push(Problem { line: step.line, key: place(step, key), message });
+            warnings.push(Problem { line: step.line, key: place(&step, key), message });
         };
-        let any_exit_code = || format!("shell.run is good whatever its exit code: {DECIDE}");
-        match action_of(request).filter(|_| step.follow.is_none()) {
-            Some(("shell", "run")) if step.expect.is_empty() => warn("action", any_exit_code()),
-            // The step's own conditions see only the reply that announces the run.
-            Some(("puppet", "runonce")) if last_check <= Some(index) => warn(
-                "action",
-                format!(
-                    "puppet.runonce is good even if the run fails, and no later step checks it: {DECIDE}"
-                ),
-            ),
-            Some(_) | None => {}
+        if step.follows_background_work_by_default() {
+            let advice = "add follow: true to confirm that, or follow: false";
+            if step.retry.times > 1 {
+                let message = "repeats work that has failed, not only a request that was refused";
+                warn(
+                    "retry",
+                    format!("{message}, because the action is followed by default: {advice}"),
+                );
+            }
+            if !step.expect.is_empty() {
+                let message = "tests the result of the work, not the first reply";
+                warn(
+                    "expect",
+                    format!("{message}, because the action is followed by default: {advice}"),
+                );
+            }
         }
-        let undo = step.undo.as_ref().and_then(action_of);
-        if undo == Some(("shell", "run")) && step.undo_follow.is_none() {
-            warn("undo", any_exit_code());
-        }
-        for message in impossible_results(step, request, values) {
+        for message in impossible_results(&step, request, values) {
             warn("expect", message);
         }
+        if takes_restart_for_reboot(&step, request) {
+            warn("expect", "starttime also changes if only the node's server restarts, as after an upgrade, and then several machines may reboot at once: to wait for a reboot, print btime from /proc/stat with shell.run, and expect \"stdout > ${batch.started}\"".to_owned());
+        }
+        if may_outlast_timeout(&step, &request.expand(values)) {
+            warn("timeout", "is shorter than the command may take by its input timeout, so an undo or the next batch may begin while it runs: remove this key, or raise it".to_owned());
+        }
     }
+    warnings.sort();
     warnings
 }
 
-/// Returns the steps in the `check` of a step's rollout.
-fn check_of(step: &Step) -> &[Arc<Step>] {
-    match &step.work {
-        Work::Steps { rollout: Some(rollout), .. } => &rollout.check,
-        Work::Steps { .. } | Work::Request(_) | Work::Wait(_) => &[],
-    }
+/// Returns true if a step compares the start of the node's server with the start of the batch.
+fn takes_restart_for_reboot(step: &Step, request: &Request) -> bool {
+    let compares_start =
+        |it: &Condition| it.path == "starttime" && it.value.contains(BATCH_STARTED);
+    matches!(request, Request::Action { action, .. } if action == "daemon_stats")
+        && step.expect.iter().any(compares_start)
 }
 
-fn action_of(request: &Request) -> Option<(&str, &str)> {
-    match request {
-        Request::Action { agent, action, .. } => Some((agent, action)),
-        Request::Task { .. } | Request::Command { .. } | Request::Webhook { .. } => None,
-    }
+/// Returns true if the inputs of a request allow it more time than its step waits.
+fn may_outlast_timeout(step: &Step, request: &Request) -> bool {
+    step.timeout.is_some_and(|timeout| timeout < request.reply_time(Duration::ZERO))
 }
 
 /// Describes each condition on the result of a followed step that every node, or none, would fail.
 fn impossible_results(step: &Step, request: &Request, values: &Values) -> Vec<String> {
-    let work = action_of(request).and_then(|(agent, action)| followed_work(agent, action));
-    let Some(work) = work.filter(|_| step.follow == Some(true)) else { return Vec::new() };
+    let Request::Action { agent, action, follow: true, .. } = request else { return Vec::new() };
+    let Some(work) = followed_work(agent, action) else { return Vec::new() };
     // A node with any other result has failed before its conditions are tested.
     let successes = work.result_kinds().iter().filter(|kind| kind.is_done());
     let successes: Vec<_> = successes.map(|kind| kind.word()).collect();

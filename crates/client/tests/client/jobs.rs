@@ -25,6 +25,7 @@ mod sealed;
 mod slips;
 mod slow;
 mod spared;
+mod step_defaults;
 mod task_states;
 mod thawing;
 mod unasked;

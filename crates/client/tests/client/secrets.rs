@@ -103,6 +103,7 @@ steps:
   - name: command
     on: web
     action: shell.run
+    follow: false
     inputs: {command: "x ${inputs.word} ${inputs.pin} ${inputs.rate} ${inputs.flag} ${inputs.tokens}"}
     allow_failed: 100%
 "#,

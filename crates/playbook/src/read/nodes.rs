@@ -1,6 +1,6 @@
 //! The parser of `nodes`.
 
-use super::step::texts_by_name;
+use super::request::texts_by_name;
 use super::table::{Field, Reader};
 use crate::{Count, NodeSet, NodeSource};
 

@@ -6,7 +6,9 @@ use super::{
     step::{Place, steps},
     table::{Field, Reader, Table},
 };
-use crate::{Confirm, Count, Grouping, Name, Rollout, Steps, Wanted, yaml::characters};
+use crate::{
+    Confirm, Count, Grouping, Name, Rollout, Steps, Wanted, template::REGION, yaml::characters,
+};
 
 const REST: &str = "rest";
 
@@ -25,11 +27,11 @@ pub(super) fn read(reader: &mut Reader, field: &Field<'_>) -> Option<Rollout> {
     let stop_at = table.take("stop_at").and_then(|field| reader.count(&field));
     let settle = table.take("settle").and_then(|field| reader.duration(&field));
     let check = table.take("check").map_or_else(Steps::default, |field| {
-        let named = reader.names.insert("region".to_owned());
+        let named = reader.names.insert(REGION.to_owned());
         let place = Place { check: true, rollout: false, ..Place::default() };
         let check = steps(reader, &field, Place { inherits: true, ..place }, "check");
         if named {
-            reader.names.remove("region");
+            reader.names.remove(REGION);
         }
         check
     });

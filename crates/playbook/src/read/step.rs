@@ -1,18 +1,17 @@
 //! The parser of `steps`.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use super::{
-    meant, rollout,
+    meant, request, rollout,
     table::{Field, Reader, Table},
 };
 use crate::{
     AfterCrash, BATCH_NODES, BATCH_STARTED, Count, Request, Retry, Step, Steps, Work,
-    problem::suggestion, yaml::characters,
+    problem::suggestion,
 };
 
 const RETRY_EVERY_DEFAULT: Duration = Duration::from_secs(10);
-const ENVIRONMENT_DEFAULT: &str = "production";
 
 /// The keys that define the work of a step. Each step has exactly one of them.
 const KINDS: [&str; 6] = ["action", "task", "command", "webhook", "wait", "steps"];
@@ -92,7 +91,7 @@ fn step(reader: &mut Reader, field: &Field<'_>, place: Place<'_>) -> Option<Step
         }
         let set = set(reader, field)?;
         if place.in_batches == Some(set.as_str()) {
-            let message = "every batch would change all nodes of the rollout: remove on, and the step changes only the nodes of the batch";
+            let message = "every batch would run this step on all nodes of the rollout: to check the whole cluster, define a second node set with the same nodes, and name that set here; to change only the nodes of the batch, remove on";
             reader.problem(field, message.to_owned());
         }
         Some(set)
@@ -102,11 +101,15 @@ fn step(reader: &mut Reader, field: &Field<'_>, place: Place<'_>) -> Option<Step
     let asks = matches!(*kind, "action" | "task");
     let inner = Place { inherits: with_nodes, set: on.as_deref().or(place.set), ..place };
     let problems = reader.problems.len();
-    let follow = if *kind == "action" { follow(reader, &mut table) } else { None };
-    let work = match *kind {
-        "wait" => table.take("wait").and_then(|field| reader.duration(&field)).map(Work::Wait),
-        "steps" => Some(group(reader, &mut table, inner)),
-        _ => request(reader, &mut table, kind, follow).map(Work::Request),
+    let (work, follow) = match *kind {
+        "wait" => {
+            (table.take("wait").and_then(|field| reader.duration(&field)).map(Work::Wait), None)
+        }
+        "steps" => (Some(group(reader, &mut table, inner)), None),
+        kind => {
+            let (request, follow) = request::of_step(reader, &mut table, kind);
+            (request.map(Work::Request), follow)
+        }
     };
     // A step with a mistake is incomplete, so it is unknown whether it asks nodes.
     if let (Some(field), Some(work @ Work::Steps { .. })) = (&on_field, &work)
@@ -186,7 +189,7 @@ fn tries(reader: &mut Reader, table: &mut Table<'_>, step: &mut Step, place: Pla
         }
     }
     if let Some(field) = table.take("undo") {
-        let undo = undo(reader, &field, step);
+        let undo = request::of_undo(reader, &field, step);
         step.undo_follow = undo.as_ref().and_then(|(_, follow)| *follow);
         step.undo = undo.map(|(request, _)| request);
         let here = matches!(&step.work, Work::Request(request) if !request.is_for_nodes());
@@ -203,6 +206,9 @@ fn tries(reader: &mut Reader, table: &mut Table<'_>, step: &mut Step, place: Pla
         if matches!(step.work, Work::Request(Request::Task { .. })) {
             let message = "not needed for a task, because a node never runs the same task twice";
             reader.problem(&field, message.to_owned());
+        } else if step.follows_background_work_by_default() {
+            let message = "has no effect on this action, which is followed by default, so that resume fetches the results from the nodes: remove it, or add follow: false";
+            reader.warn(&field, message.to_owned());
         } else if matches!(&step.work, Work::Request(request) if request.outlasts_its_reply()) {
             let message =
                 "not needed with follow, because resume fetches the results from the nodes";
@@ -282,125 +288,4 @@ fn retry(reader: &mut Reader, field: &Field<'_>) -> Option<Retry> {
     reader.finish(table, "retry");
     let every = every.unwrap_or(RETRY_EVERY_DEFAULT);
     Some(Retry { times: times?, every, silent: silent.unwrap_or(false) })
-}
-
-/// Returns the request of an undo, and its `follow`.
-fn undo(reader: &mut Reader, field: &Field<'_>, step: &Step) -> Option<(Request, Option<bool>)> {
-    const UNDOES: [&str; 3] = ["action", "task", "command"];
-    let mut table = reader.table(field)?;
-    let kinds: Vec<_> = UNDOES.into_iter().filter(|kind| table.has(kind)).collect();
-    let [kind] = kinds.as_slice() else {
-        reader.problem(field, "expected exactly one of action, task and command".to_owned());
-        return None;
-    };
-    let mut own_follow = None;
-    if *kind == "action" {
-        // Unless it is followed, a shell command succeeds whatever its exit code.
-        let action = table.take("action").and_then(|field| characters(field.node));
-        let inherits = match action {
-            Some("shell.run") => true,
-            // After any other step, `shell.start` may be meant to leave a process running.
-            Some("shell.start") => {
-                matches!(&step.work, Work::Request(Request::Action { action, .. }) if action == "start")
-            }
-            Some(_) | None => false,
-        };
-        let inherited = step.follow.filter(|_| inherits);
-        own_follow = follow(reader, &mut table).or(inherited);
-    }
-    let request = request(reader, &mut table, kind, own_follow);
-    reader.finish(table, &format!("undo with {kind}"));
-    Some((request?, own_follow))
-}
-
-fn follow(reader: &mut Reader, table: &mut Table<'_>) -> Option<bool> {
-    table.take("follow").and_then(|field| reader.boolean(&field))
-}
-
-fn request(
-    reader: &mut Reader,
-    table: &mut Table<'_>,
-    kind: &str,
-    follow: Option<bool>,
-) -> Option<Request> {
-    match kind {
-        "action" => action(reader, table, follow),
-        "task" => task(reader, table),
-        "command" => {
-            let program = table.take("command").map(|field| reader.program(&field));
-            let env = table.take("env").map(|field| texts_by_name(reader, &field));
-            Some(Request::Command { program: program?, env: env.unwrap_or_default() })
-        }
-        _ => webhook(reader, table),
-    }
-}
-
-fn action(reader: &mut Reader, table: &mut Table<'_>, follow: Option<bool>) -> Option<Request> {
-    let field = table.take("action")?;
-    let inputs = table.take("inputs").map(|field| reader.map(&field)).unwrap_or_default();
-    let text = reader.plain(&field)?;
-    let parts: Vec<_> = text.split('.').collect();
-    match parts.as_slice() {
-        [agent, action] if !agent.is_empty() && !action.is_empty() => Some(Request::Action {
-            agent: (*agent).to_owned(),
-            action: (*action).to_owned(),
-            inputs,
-            follow: follow.unwrap_or(false),
-        }),
-        _ => {
-            let example = text.replace(char::is_whitespace, ".");
-            let hint = if example == text { "package.status" } else { &example };
-            reader.problem(
-                &field,
-                format!("{text:?} is not of the form agent.action, such as {hint}"),
-            );
-            None
-        }
-    }
-}
-
-fn task(reader: &mut Reader, table: &mut Table<'_>) -> Option<Request> {
-    let task = table.take("task").and_then(|field| {
-        let task = reader.plain(&field)?;
-        let good = |word: &str| {
-            word.starts_with(|first: char| first.is_ascii_lowercase())
-                && word.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
-        };
-        if !task.split("::").all(good) {
-            reader.problem(&field, format!("{task:?} is not a task name: write module::task"));
-        }
-        Some(task)
-    });
-    let inputs = table.take("inputs").map(|field| reader.map(&field)).unwrap_or_default();
-    let run_as = table.take("run_as").and_then(|field| reader.text(&field));
-    let environment = table.take("environment").and_then(|field| reader.text(&field));
-    let noop = table.take("noop").and_then(|field| reader.boolean(&field)).unwrap_or(false);
-    let environment = environment.unwrap_or_else(|| ENVIRONMENT_DEFAULT.to_owned());
-    Some(Request::Task { task: task?, inputs, run_as, environment, noop })
-}
-
-fn webhook(reader: &mut Reader, table: &mut Table<'_>) -> Option<Request> {
-    let url = table.take("webhook").and_then(|field| {
-        let url = reader.text(&field)?;
-        let known = ["http://", "https://", "${"].iter().any(|start| url.starts_with(start));
-        if !known {
-            reader.problem(&field, format!("{url:?} is not an http:// or https:// URL"));
-        }
-        Some(url)
-    });
-    let method = table.take("method").and_then(|field| reader.plain(&field));
-    let headers = table.take("headers").map(|field| texts_by_name(reader, &field));
-    let body = table.take("body").and_then(|field| reader.value(&field));
-    Some(Request::Webhook {
-        url: url?,
-        method: method.unwrap_or_else(|| "POST".to_owned()),
-        headers: headers.unwrap_or_default(),
-        body,
-    })
-}
-
-pub(super) fn texts_by_name(reader: &mut Reader, field: &Field<'_>) -> BTreeMap<String, String> {
-    let entries = reader.entries(field);
-    let text = |(name, field): (&str, Field<'_>)| Some((name.to_owned(), reader.text(&field)?));
-    entries.into_iter().filter_map(text).collect()
 }

@@ -6,18 +6,22 @@ use serde_json::{Map, Value};
 
 use super::meant;
 use crate::{
-    BATCH_NODES, Condition, Count, Problem, template,
+    BATCH_NODES, Condition, Count, Problem, Rules, template,
     yaml::{Key, Kind, Node, characters, describe, scalar},
 };
 
 /// The state of the parser.
 #[derive(Default)]
 pub(super) struct Reader {
+    pub(super) rules: Rules,
     pub(super) problems: Vec<Problem>,
+    pub(super) warnings: Vec<Problem>,
     /// The placeholders that are allowed in this place.
     pub(super) names: BTreeSet<String>,
     /// The names of the node sets.
     pub(super) sets: BTreeSet<String>,
+    /// The environment variables of the local command whose arguments are being parsed.
+    pub(super) variables: BTreeSet<String>,
 }
 
 /// A value, with its place in the file.
@@ -72,10 +76,31 @@ impl<'n> Table<'n> {
     pub(super) fn has(&self, key: &str) -> bool {
         self.entries.iter().any(|(found, _)| found.text == key)
     }
+
+    /// Returns true if the map has this key, with a value other than an empty list.
+    pub(super) fn has_items(&self, key: &str) -> bool {
+        let is_empty = |node: &Node| matches!(&node.kind, Kind::List(items) if items.is_empty());
+        self.entries.iter().any(|(found, node)| found.text == key && !is_empty(node))
+    }
 }
 
 fn join(path: &str, key: &str) -> String {
     if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }
+}
+
+/// Formats a command line as a YAML list that runs the same command.
+fn as_list(line: &str) -> String {
+    const OPERATORS: [&str; 7] = ["|", "||", "&&", ";", "<", ">", ">>"];
+    let item = |word: &String| {
+        let is_plain = word.bytes().all(|it| it.is_ascii_alphanumeric() || b"./-_=".contains(&it))
+            && word != "-"
+            && scalar(word, true).is_ok_and(|value| value.is_string() || value.is_i64());
+        if is_plain { word.clone() } else { Value::from(word.as_str()).to_string() }
+    };
+    let words = shlex::split(line)
+        .filter(|words| !words.iter().any(|word| OPERATORS.contains(&word.as_str())))
+        .unwrap_or_else(|| ["sh", "-c", line].map(str::to_owned).into());
+    format!("[{}]", words.iter().map(item).collect::<Vec<_>>().join(", "))
 }
 
 impl Reader {
@@ -85,6 +110,17 @@ impl Reader {
 
     pub(super) fn problem(&mut self, field: &Field<'_>, message: String) {
         self.add(field.line, &field.path, message);
+    }
+
+    pub(super) fn warn(&mut self, field: &Field<'_>, message: String) {
+        self.warnings.push(Problem { line: field.line, key: field.path.clone(), message });
+    }
+
+    /// Warns if a text has a placeholder in the syntax of another tool, which would stay as it is.
+    fn warn_of_other_syntax(&mut self, field: &Field<'_>, text: &str) {
+        if let Some(message) = template::other_syntax(text, &self.names, &self.variables) {
+            self.warn(field, message);
+        }
     }
 
     fn expected(&mut self, field: &Field<'_>, kind: &str) {
@@ -137,6 +173,7 @@ impl Reader {
     pub(super) fn value(&mut self, field: &Field<'_>) -> Option<Value> {
         match &field.node.kind {
             kind @ (Kind::Plain(text) | Kind::Quoted(text)) => {
+                self.warn_of_other_syntax(field, text);
                 let value = scalar(text, matches!(kind, Kind::Plain(_))).and_then(|value| {
                     match value.as_str() {
                         Some(text) => template::check_value(text, &self.names).map(|()| value),
@@ -152,6 +189,17 @@ impl Reader {
         }
     }
 
+    /// Parses the input of an action that a shell executes. It may have `${batch.nodes}` among its words.
+    pub(super) fn script(&mut self, field: &Field<'_>) -> Option<Value> {
+        let Some(text) = characters(field.node).filter(|text| template::uses(text, BATCH_NODES))
+        else {
+            return self.value(field);
+        };
+        self.warn_of_other_syntax(field, text);
+        let checked = template::check_script(text, &self.names);
+        checked.map(|()| text.into()).map_err(|message| self.problem(field, message)).ok()
+    }
+
     pub(super) fn map(&mut self, field: &Field<'_>) -> Map<String, Value> {
         let entries = self.entries(field).into_iter();
         entries.filter_map(|(name, field)| Some((name.to_owned(), self.value(&field)?))).collect()
@@ -160,6 +208,7 @@ impl Reader {
     /// Parses a text that may contain placeholders.
     pub(super) fn text(&mut self, field: &Field<'_>) -> Option<String> {
         let text = self.plain(field)?;
+        self.warn_of_other_syntax(field, &text);
         match template::check(&text, &self.names) {
             Ok(()) => Some(text),
             Err(message) => {
@@ -217,12 +266,8 @@ impl Reader {
     /// Parses a program and its arguments.
     pub(super) fn program(&mut self, field: &Field<'_>) -> Vec<String> {
         if let Some(text) = characters(field.node) {
-            let words: Vec<_> = text.split_whitespace().collect();
-            let list = words.join(", ");
-            self.problem(
-                field,
-                format!("expected a list, because no shell is used: write [{list}]"),
-            );
+            let list = as_list(text);
+            self.problem(field, format!("expected a list, because no shell is used: write {list}"));
             return Vec::new();
         }
         let items = self.items(field);

@@ -156,11 +156,16 @@ impl Asking {
 
     /// Checks whether an answer means success. Undo requests have no conditions.
     pub(super) fn judge(&self, answer: &Answer, values: &Values) -> Judged {
-        let expect = match self.purpose {
-            Purpose::Do => self.step.expect.as_slice(),
-            Purpose::Undo => &[],
+        let (expect, follow) = match self.purpose {
+            Purpose::Do => (self.step.expect.as_slice(), self.step.follow),
+            Purpose::Undo => (&[][..], self.step.undo_follow),
         };
-        answer.judge(&self.request, expect, values)
+        let judged = answer.judge(&self.request, expect, values);
+        if !expect.is_empty() || follow == Some(false) {
+            return judged;
+        }
+        let failure = judged.failure.or_else(|| answer.failure_in_outputs(&self.request));
+        Judged { failure, ..judged }
     }
 
     pub(super) fn awaits(&self, ask: AskId, node: &str) -> bool {

@@ -87,6 +87,9 @@ pub struct Answer {
     /// missed if no step has touched it. Otherwise it has failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_absent: bool,
+    /// True if a followed Puppet run has succeeded as far as its counters show, but the node has returned no log.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unconfirmed: bool,
 }
 
 /// The meaning of an answer for its step.
@@ -298,26 +301,27 @@ const ABORTED: u8 = 1;
 impl Answer {
     /// Returns true if an undo counts this refusal as a success, because the node has the wanted state.
     pub fn leaves_nothing_to_undo(&self, request: &Request) -> bool {
-        self.is_already_enabled(request) || self.is_already_so(request)
+        self.reports_already_so(request) || self.is_already_so(request)
     }
 
-    /// Returns true if the node refuses to enable Puppet only because it is enabled already.
-    pub fn is_already_enabled(&self, request: &Request) -> bool {
-        self.status == ABORTED && self.reports_already_enabled(request)
+    /// Returns true if the message of a refusal shows that the node has the wanted state.
+    pub fn reports_already_so(&self, request: &Request) -> bool {
+        self.status == ABORTED && request.rules().reports_already_so(&self.message)
     }
 
-    fn reports_already_enabled(&self, request: &Request) -> bool {
-        let Request::Action { agent, action, .. } = request else { return false };
-        (agent.as_str(), action.as_str()) == ("puppet", "enable")
-            && self.message.ends_with("Already enabled")
-    }
-
-    /// Checks whether the answer is a success and meets the conditions.
+    /// Checks whether the answer has a successful status, and meets the conditions.
     pub(super) fn judge(&self, request: &Request, expect: &[Condition], values: &Values) -> Judged {
         let failure = self.check(request, expect, values).err();
         // The driver turns that refusal into a success where it is one.
-        let was_enabled = self.status == 0 && self.reports_already_enabled(request);
-        Judged { failure, was_so: was_enabled || self.is_already_so(request) }
+        let was_refused = self.status == 0 && request.rules().reports_already_so(&self.message);
+        Judged { failure, was_so: was_refused || self.is_already_so(request) }
+    }
+
+    /// Returns the failure that the outputs of a reply show, although its status is 0.
+    pub(super) fn failure_in_outputs(&self, request: &Request) -> Option<String> {
+        // For work that can be followed, the driver judges the result, and sets the status.
+        let rules = Some(request.rules()).filter(|rules| rules.followed.is_none())?;
+        rules.failure(self.data.as_object()?)
     }
 
     fn check(
@@ -338,18 +342,9 @@ impl Answer {
     /// Returns true if a node refused to start what runs, to install what is installed and so on.
     /// Choria's agents report this as an error, although the node has the wanted state.
     fn is_already_so(&self, request: &Request) -> bool {
-        let Request::Action { agent, action, inputs, .. } = request else { return false };
-        let output = |name: &str| self.data.get(name).and_then(Value::as_str);
-        let is_absent = |ensure| matches!(ensure, "absent" | "purged");
-        let is_so = match (agent.as_str(), action.as_str()) {
-            ("service", "start") => output("status") == Some("running"),
-            ("service", "stop") => output("status") == Some("stopped"),
-            // Agents try to install a given version in any case.
-            ("package", "install") if inputs.contains_key("version") => false,
-            ("package", "install") => output("ensure").is_some_and(|ensure| !is_absent(ensure)),
-            ("package", "uninstall") => output("ensure").is_some_and(is_absent),
-            _ => false,
+        let (Request::Action { inputs, .. }, Value::Object(outputs)) = (request, &self.data) else {
+            return false;
         };
-        self.status == ABORTED && is_so
+        self.status == ABORTED && request.rules().is_already_so(inputs, outputs)
     }
 }

@@ -20,6 +20,9 @@ impl Run {
         request: &Request,
         out: &mut Vec<Action>,
     ) {
+        if let Some(skip) = self.skip_if_unsafe(&taken.path, purpose, request) {
+            return out.push(skip);
+        }
         let region = self.stack.iter().rev().find_map(|frame| match frame {
             Frame::List(list) => list.region.clone(),
             Frame::Rolling(_) => None,
@@ -32,6 +35,7 @@ impl Run {
         self.set_batch_values(&taken.batch);
         let (plain, masked) =
             (request.expand(&self.values), request.expand(&self.shown).masked(&self.mask));
+        let timeout = self.timeout(&taken.step, &plain);
         let asking = Asking::new(
             Asked {
                 id: self.fresh_id(),
@@ -42,7 +46,7 @@ impl Run {
                 on_behalf_of: Vec::new(),
                 plain: (plain != masked).then(|| Box::new(plain)),
                 request: masked,
-                timeout: self.timeout(&taken.step, request),
+                timeout,
                 resumed: false,
             },
             taken,

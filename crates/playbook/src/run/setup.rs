@@ -25,7 +25,7 @@ pub struct Setup {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub decided: BTreeMap<String, bool>,
     /// The rules by which the run began.
-    #[serde(default = "Rules::unrecorded")]
+    #[serde(default = "Rules::unrecorded", skip_serializing_if = "Rules::is_unrecorded")]
     pub rules: Rules,
 }
 

@@ -64,6 +64,28 @@ fn nodes_are_arguments_of_a_command_and_a_list_elsewhere() {
 }
 
 #[test]
+fn shell_command_gets_the_nodes_as_words() {
+    for action in ["shell.run", "shell.start"] {
+        let step = format!(
+            r#"{{name: a, action: {action}, inputs: {{command: "lb ${{batch.nodes}} && log ${{batch.nodes}}"}}}}"#
+        );
+        let command = &json!(started(&rollout("", &[&step])).1)["action"]["inputs"]["command"];
+        assert_eq!(command, "lb eu00 eu01 && log eu00 eu01");
+    }
+}
+
+#[test]
+fn unsafe_name_does_not_reach_a_shell_command() {
+    let step = r#"{name: a, action: shell.run, inputs: {command: "lb ${batch.nodes}"}}"#;
+    let mut world = World::new(&rollout("stop_at: 1", &[step]), &[("eu", 1)], bad_if(|_| false));
+    world.setup.fleet.add("fleet", "a;b", "eu");
+
+    world.run();
+
+    assert_eq!(world.requests("roll / a"), ["shell.run (followed) command=lb eu00"]);
+}
+
+#[test]
 fn list_input_stays_one_argument() {
     let step = r#"{name: a, command: [lb, "${inputs.all}"]}"#;
     let text = rollout("", &[step, CHECK]) + "inputs: {all: {type: list, default: [a, b]}}";
@@ -79,7 +101,11 @@ fn nodes_must_be_a_whole_value() {
         r#"command: [lb], undo: {command: [lb, "--in=${batch.nodes}"]}"#,
         r#"webhook: "${batch.nodes}""#,
         r#"webhook: "http://x", body: {text: "on ${batch.nodes}"}"#,
-        r#"action: shell.run, inputs: {command: "echo ${batch.nodes}"}"#,
+        r#"action: shell.run, inputs: {command: "echo -n=${batch.nodes}"}"#,
+        r#"action: shell.start, inputs: {command: "echo '${batch.nodes} '"}"#,
+        r#"action: shell.run, inputs: {command: "echo ${batch.nodes}; true"}"#,
+        r#"action: shell.run, inputs: {command: "echo ${run.id}${batch.nodes}"}"#,
+        r#"action: shell.run, inputs: {command: x, user: "a ${batch.nodes}"}"#,
         r#"action: a.b, expect: ["name = ${batch.nodes}"]"#,
     ] {
         let text = rollout("", &[&format!("{{name: a, {step}}}"), CHECK]);
@@ -277,19 +303,5 @@ fn node_whose_check_was_skipped_after_a_crash_is_not_restored() {
         world.run();
 
         assert_eq!(world.requests("roll / restore"), [""; 0], "killed at {kill}");
-    }
-}
-
-#[test]
-fn undo_that_starts_a_process_is_followed_only_after_a_followed_start() {
-    for (action, is_followed) in [("shell.run", false), ("shell.start", true)] {
-        let step =
-            format!("{{name: a, action: {action}, follow: true, undo: {{action: shell.start}}}}");
-        let mut world = World::new(&rollout("", &[&step]), &[("eu", 1)], bad_if(|_| false));
-
-        world.run();
-
-        let undo = world.requests("roll / a").pop().unwrap();
-        assert_eq!(undo.contains("shell.start (followed)"), is_followed, "{undo}");
     }
 }

@@ -10,6 +10,8 @@ mod machine;
 mod mistakes;
 mod racks;
 mod random;
+mod rules;
+mod scripts;
 mod secrets;
 mod simulated;
 mod world;

@@ -89,7 +89,7 @@ const MISTAKES: &[(usize, &str, &[&str])] = &[
     (
         21,
         "      - {name: restart, on: web, action: service.restart}",
-        &["steps[2].steps[1].on: ", "every batch", "remove on"],
+        &["steps[2].steps[1].on: ", "every batch", "a second node set"],
     ),
     (
         18,
@@ -138,4 +138,52 @@ fn every_mistake_names_its_line_its_key_and_what_was_meant() {
 fn all_mistakes_are_told_at_once() {
     let text = GOOD.replace("on: web", "on: wbe").replace("10s", "10");
     assert_eq!(Playbook::parse(&text).unwrap_err().0.len(), 3);
+}
+
+#[test]
+fn advised_list_is_valid_and_has_the_words_of_the_command() {
+    let restart = "action: service.restart, after_crash: again";
+    let with_command = |command: &str| {
+        let steps = format!("command: {command}}}\n      - {{name: then, {restart}");
+        Playbook::parse(&GOOD.replace(restart, &steps))
+    };
+    for (line, words) in [
+        ("note ready ${batch.nodes}", &["note", "ready", "${batch.nodes}"][..]),
+        (
+            "note 'a, b' true 1.10 007 - 5 ''",
+            &["note", "a, b", "true", "1.10", "007", "-", "5", ""],
+        ),
+        ("ls | wc", &["sh", "-c", "ls | wc"]),
+    ] {
+        let problems = with_command(&format!("{line:?}")).unwrap_err().0;
+        let (_, list) = problems[0].message.split_once("write ").unwrap();
+
+        let playbook = with_command(list).unwrap();
+
+        let request = serde_json::json!(playbook.all_steps()[2].requests().next());
+        assert_eq!(request["command"]["program"], serde_json::json!(words));
+    }
+}
+
+#[test]
+fn placeholder_in_another_syntax_gets_a_warning() {
+    let hook = r#"webhook: "https://chat.example.net/", body: {text: "${error}"}"#;
+    for (keys, advice) in [
+        (r#"command: [a, "{{ inputs.version }}"]"#, Some("write ${inputs.version}")),
+        (r#"command: [a, "v{{{inputs.version}}}"]"#, Some("write ${inputs.version}")),
+        (r#"command: [a, "{{ version | quote }}"]"#, Some("write ${inputs.version}")),
+        (r#"command: [a, "app-$inputs.version.tgz"]"#, Some("write ${inputs.version}")),
+        (r#"webhook: "http://a/", body: {text: [$error]}"#, Some("write ${error}")),
+        (r#"on: web, action: a.b, expect: [id = $run.id]"#, Some("write ${run.id}")),
+        (r#"command: [docker, ps, --format, "{{.Names}}"]"#, None),
+        (r#"command: [a, "$${inputs.version} $errors $region $version {{ versions }}"]"#, None),
+        (r#"command: [sh, -c, "echo $error"], env: {error: "${error}"}"#, None),
+        (r#"command: [sh, -c, "error=$(a) || echo $error"]"#, None),
+    ] {
+        let warnings = Playbook::parse(&GOOD.replace(hook, keys)).unwrap().warnings;
+
+        let found: Vec<_> =
+            warnings.iter().map(|it| (it.line, it.message.rsplit(": ").next())).collect();
+        assert_eq!(found, Vec::from_iter(advice.map(|advice| (23, Some(advice)))), "{keys}");
+    }
 }

@@ -26,7 +26,7 @@ const STEPS: [&str; 8] = [
     "{name: N, action: package.install, inputs: {package: nginx}}",
     "{name: N, action: service.restart, inputs: {service: nginx}, retry: {times: 3, every: 2s}}",
     "{name: N, action: service.stop, inputs: {service: nginx}, undo: {action: service.start}}",
-    "{name: N, action: puppet.runonce, timeout: 10s, after_crash: skip}",
+    "{name: N, action: puppet.runonce, follow: false, timeout: 10s, after_crash: skip}",
     "{name: N, task: \"shop::deploy\", retry: {times: 2}}",
     "{name: N, command: [drain]}",
     "{name: N, wait: 3s}",
@@ -192,7 +192,10 @@ fn simulate(case: &Case) -> Result<(usize, usize), TestCaseError> {
             Record::Event { event: Event::Answered { ask, node, answer }, .. } => {
                 observer.answered(*ask, node, answer.status);
             }
-            Record::Event { .. } | Record::Clock(_) | Record::Started { .. } => {}
+            Record::Event { .. }
+            | Record::Clock(_)
+            | Record::SkipUnsafe
+            | Record::Started { .. } => {}
         }
     }
     Ok((observer.completed.len(), observer.ended(&simulated.outcome)?))

@@ -9,6 +9,7 @@ use antiphon_wire::Version;
 use clap::Args;
 use serde_json::{Map, Value};
 
+use super::existing_job::{ExistingJob, note_on_follow};
 use super::facts::add_facts;
 use super::finish::{self, Ended};
 use super::nodes::{Found, SearchContext, find_nodes};
@@ -68,6 +69,8 @@ pub(super) struct Prepared {
     pub(super) folder: PathBuf,
     pub(super) config: Config,
     pub(super) tasks: Option<Source>,
+    /// The warnings about the playbook, each with its file and line.
+    pub(super) warnings: Vec<String>,
 }
 
 impl Prepared {
@@ -79,7 +82,10 @@ impl Prepared {
         config: impl FnOnce() -> Result<Config, CommandError>,
         environment: &Environment,
     ) -> Result<Self, PlaybookError> {
-        let (text, playbook) = read(&file.file)?;
+        let (text, playbook) = match ExistingJob::find(environment) {
+            Some(job) => job.read(&file.file)?,
+            None => read(&file.file)?,
+        };
         let folder = file.file.parent().unwrap_or(Path::new(""));
         let folder = environment.folder.join(folder);
         let given = find_inputs(&playbook, pairs(&file.inputs)?, &folder, environment)?;
@@ -92,10 +98,15 @@ impl Prepared {
         if let Some(source) = &tasks {
             problems.extend(check_tasks(&playbook, &values, source).await);
         }
-        match problems.is_empty() {
-            true => Ok(Self { text, playbook, inputs, folder, config, tasks }),
-            false => Err(wrong(&file.file, problems)),
+        if !problems.is_empty() {
+            return Err(wrong(&file.file, problems));
         }
+        // A set may read its list from `/dev/stdin`.
+        if playbook.nodes.values().all(|set| set.list.is_none()) {
+            refuse_list("the playbook", environment)?;
+        }
+        let warnings = file.warnings(&playbook, &values);
+        Ok(Self { text, playbook, inputs, folder, config, tasks, warnings })
     }
 
     /// Returns the data with which a run on these nodes starts. It does not contain secret inputs.
@@ -119,6 +130,7 @@ impl Prepared {
             inputs: self.inputs.clone(),
             fleet: found.fleet.clone(),
             timeouts: timeouts(&self.playbook, &client.config.libraries, listen),
+            rules: self.playbook.rules,
             ..Setup::default()
         };
         Ok(Begun {
@@ -182,10 +194,6 @@ impl RunPlaybookArgs {
     ) -> Result<Ready, PlaybookError> {
         self.connect.check_region()?;
         let prepared = Prepared::new(&self.file, &self.tasks, config, environment).await?;
-        // A set may read its list from `/dev/stdin`.
-        if prepared.playbook.nodes.values().all(|set| set.list.is_none()) {
-            refuse_list("the playbook", environment)?;
-        }
         let screen = Screen::new(self.yes, self.format, console);
         if let Some(step) = asks_a_person(&prepared.playbook).filter(|_| !screen.can_ask()) {
             return Err(PlaybookError::NobodyToAsk { step });
@@ -238,6 +246,11 @@ impl RunPlaybookArgs {
             let report = Report { job: job.summary(), ..report };
             let result = self.print_empty(&report, session.console);
             return finish::conclude(job, Ended { report: &report, omitted, result }, session);
+        }
+        // These come only with a run, so that cron does not repeat them for a finished job.
+        prepared.warnings.iter().for_each(|warning| session.console.warn(warning));
+        if let Some(note) = note_on_follow(&prepared.text, &prepared.playbook) {
+            session.console.say(&note);
         }
         omitted.job_file = job.path().map(|path| environment.folder.join(path));
         omitted.is_reversal = job.has_origin();

@@ -49,9 +49,9 @@ pub(super) enum PlaybookError {
     /// The command does not apply to the state of the run.
     #[error("run {run} {state}")]
     Nothing { run: String, state: &'static str },
-    /// An error whose text contained secret inputs. They are masked.
+    /// Another error, whose secret inputs are masked, or to which advice was added.
     #[error("{}", lines.join("; "))]
-    Masked { lines: Vec<String>, verdict: Verdict },
+    Reworded { lines: Vec<String>, verdict: Verdict },
     /// An error that every command may return.
     #[error(transparent)]
     Command(#[from] CommandError),
@@ -82,7 +82,16 @@ impl PlaybookError {
     pub(super) fn masked(self, mask: &Mask) -> Self {
         let lines = self.lines();
         let masked: Vec<_> = lines.iter().map(|line| mask.text(line)).collect();
-        if masked == lines { self } else { Self::Masked { lines: masked, verdict: self.verdict() } }
+        if masked == lines {
+            self
+        } else {
+            Self::Reworded { lines: masked, verdict: self.verdict() }
+        }
+    }
+
+    /// Returns the error with further lines.
+    pub(super) fn with_advice(self, advice: Vec<String>) -> Self {
+        Self::Reworded { lines: [self.lines(), advice].concat(), verdict: self.verdict() }
     }
 
     /// Returns the lines to print.
@@ -114,7 +123,7 @@ impl PlaybookError {
                 };
                 vec![format!("error: {}", one_line(source)), next]
             }
-            Self::Masked { lines, .. } => lines.clone(),
+            Self::Reworded { lines, .. } => lines.clone(),
             Self::Read { .. }
             | Self::Origin(_)
             | Self::Nodes { .. }
@@ -131,7 +140,7 @@ impl PlaybookError {
     pub(super) fn verdict(&self) -> Verdict {
         match self {
             Self::Command(error) => error.verdict(),
-            Self::Masked { verdict, .. } => *verdict,
+            Self::Reworded { verdict, .. } => *verdict,
             Self::Drive { .. } | Self::Unreached { .. } => Verdict::Partial,
             Self::Store(StoreError::Running { .. } | StoreError::Locked { .. }) => Verdict::Partial,
             Self::Read { .. }

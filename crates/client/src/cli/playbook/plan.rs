@@ -147,7 +147,7 @@ impl CheckArgs {
 }
 
 impl FileArgs {
-    fn warnings(&self, playbook: &Playbook, values: &Values) -> Vec<String> {
+    pub(super) fn warnings(&self, playbook: &Playbook, values: &Values) -> Vec<String> {
         // A masked secret is not the value that a run would use.
         let mut known = values.clone();
         let masked = playbook.mask_inputs(values);
@@ -198,9 +198,7 @@ impl PlanArgs {
         let missing = found.shortfall.missing();
         let planned = outline(&prepared.playbook, &begun?.setup, &found)?;
         warn_of_missing_facts(&planned, console);
-        let setup = Setup { inputs: prepared.inputs.clone(), ..Setup::default() };
-        let values = setup.values(&prepared.playbook, Secrets::Plain);
-        let warnings = self.file.warnings(&prepared.playbook, &values);
+        let warnings = prepared.warnings;
         if self.format.is_document() {
             let document = PlanDocument {
                 playbook: &prepared.playbook.name,
@@ -231,6 +229,12 @@ pub(super) fn outline(
     setup: &Setup,
     Found { excluded, continues_rollout, .. }: &Found,
 ) -> Result<Vec<Planned>, PlaybookError> {
+    if let Some((step, region)) = playbook.unsafe_region(&setup.fleet) {
+        let detail = format!(
+            "a shell could run the name of region {region:?} as a command: correct that name, or pass ${{region}} in env"
+        );
+        return Err(PlaybookError::Waves { step: step.name.clone(), detail });
+    }
     let values = setup.values(playbook, Secrets::Masked);
     let mut outline = Outline {
         setup,

@@ -106,6 +106,12 @@ impl ResumeArgs {
         let inputs = secrets(&playbook, &begun, &words, environment)?;
         let lock = playbook.lock.as_deref().map(|lock| store.lock(lock)).transpose()?;
         let mut client = client(&connect(&begun.way), console, environment).await?;
+        for step in playbook.unsafe_steps() {
+            console.warn(&format!(
+                "step {:?} in line {}: its script with ${{error}} or ${{failed}} is not run, because a shell would run text from nodes",
+                step.name, step.line
+            ));
+        }
         let mut screen = Screen::new(self.yes, self.format, console);
         screen.begin(&begun);
         let decision = self.after_crash.map(|word| match word {
@@ -193,8 +199,9 @@ fn nothing(folder: &Folder, state: &'static str) -> Result<Exit, PlaybookError> 
 }
 
 pub(super) fn stored_playbook(folder: &Folder) -> Result<Playbook, PlaybookError> {
-    let text = folder.playbook()?;
-    Playbook::parse(&text).map_err(|problems| super::wrong(folder.id.as_ref(), problems.0))
+    let (text, rules) = (folder.playbook()?, folder.begun()?.setup.rules);
+    Playbook::parse_by(&text, rules)
+        .map_err(|problems| super::wrong(folder.id.as_ref(), problems.0))
 }
 
 pub(super) fn report(

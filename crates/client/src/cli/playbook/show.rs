@@ -175,6 +175,10 @@ fn summary(text: &mut String, report: &Report) {
     if report.unknown.len() > NAMED {
         writeln!(text, "    and {} more", report.unknown.len() - NAMED).ok();
     }
+    if !report.unconfirmed.is_empty() {
+        let nodes = some_nodes(report.unconfirmed.iter().map(|node| &**node), NAMED);
+        writeln!(text, "  unconfirmed Puppet run: {nodes}").ok();
+    }
     let skipped = report.skipped.iter().filter(|node| !report.went_offline.contains(*node));
     let skipped = some_nodes(skipped.map(|node| &**node), NAMED);
     if !skipped.is_empty() {

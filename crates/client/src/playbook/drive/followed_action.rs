@@ -267,6 +267,7 @@ fn answer(result: &WorkResult) -> Answer {
         data: Value::Object(result.data()),
         lacks_result: result.kind.is_open(),
         is_disabled: matches!(result.kind, ResultKind::Disabled | ResultKind::CachedCatalog),
+        is_unconfirmed: result.kind.is_done() && result.is_unconfirmed(),
         ..Answer::default()
     }
 }

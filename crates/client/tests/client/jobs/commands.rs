@@ -157,15 +157,20 @@ async fn overdue_command_gets_its_result_while_the_other_slots_are_in_use() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_of_a_batch_are_refused_as_the_text_of_a_command() {
+async fn nodes_of_a_batch_are_words_of_a_command_but_of_no_other_input() {
     let (site, _us) = Site::with_puppet().await;
-    let step =
-        r#"{name: up, action: shell.run, inputs: {command: "${batch.nodes}"}, follow: true}"#;
-    let rollout = format!("{{name: roll, on: fleet, rollout: {{batch: 1}}, steps: [{step}]}}");
+    let run = async |inputs: &str| {
+        let step = format!("{{name: up, action: shell.run, inputs: {{{inputs}}}}}");
+        let rollout = format!("{{name: roll, on: fleet, rollout: {{batch: 2}}, steps: [{step}]}}");
+        site.run(&site.playbook("{}", &rollout), &[]).await
+    };
 
-    let ended = site.run(&site.playbook("{}", &rollout), &[]).await;
+    let refused = run(r#"command: x, user: "${batch.nodes}""#).await;
+    let ended = run(r#"command: "lb maint ${batch.nodes}""#).await;
 
-    assert!(ended.code() == 64 && ended.err.contains("does not take one"), "{ended:?}");
+    assert!(refused.code() == 64 && refused.err.contains("does not take one"), "{refused:?}");
+    assert_eq!((ended.code(), runs(NODES)), (0, [1; 4]), "{ended:?}");
+    assert_eq!(with("a", |node| node.runs[0].1["command"].clone()), "lb maint a b");
 }
 
 #[tokio::test(start_paused = true)]

@@ -74,8 +74,10 @@ async fn dismissing_the_failed_node_keeps_the_undone_ones() {
 #[tokio::test(start_paused = true)]
 async fn undone_node_is_shown_with_the_steps_that_have_no_undo() {
     let (site, _) = Site::of_machines(&NODES).await;
-    let steps = STEPS
-        .replace("{name: roll", "{name: install, on: fleet, action: puppet.runonce}, {name: roll");
+    let steps = STEPS.replace(
+        "{name: roll",
+        "{name: install, on: fleet, action: puppet.runonce, follow: false}, {name: roll",
+    );
     machines::with("a", |machine| machine.is_broken = true);
 
     site.run(&(site.playbook("{}", &steps) + " --job x"), &[]).await;

@@ -140,7 +140,9 @@ impl<'a> Results<'a> {
         } else if self.not_undone.contains_key(node) {
             failed("a step could not be undone")
         } else if self.is_good() || self.complete.contains(node) {
-            State::Done.into()
+            let is_unconfirmed = self.report.unconfirmed.contains(node);
+            let message = if is_unconfirmed { "unconfirmed" } else { "" };
+            NodeResult { state: State::Done, message: message.to_owned() }
         } else if asked.has_undone {
             NodeResult { state: State::Undone, message: asked.describe_undo() }
         } else if asked.has_answered() {

@@ -86,22 +86,20 @@ async fn undo_inherits_follow_unless_it_has_its_own() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn check_warns_of_failures_that_would_go_unnoticed() {
+async fn check_warns_of_keys_that_may_not_do_what_is_meant() {
     const SHELL: &str = "action: shell.run, inputs: {command: x}";
     const PUPPET: &str = "action: puppet.runonce";
-    const LATER: &str = "}, {name: b, on: fleet, action: puppet.status, expect: [applying = false]";
+    const LONG: &str = "action: shell.run, inputs: {command: x, timeout: 600}";
     let site = Site::empty();
     for (keys, warning) in [
-        (SHELL.to_owned(), Some("action: shell.run is good whatever")),
-        (format!("{SHELL}, follow: false"), None),
+        (format!("{SHELL}, retry: {{times: 2}}, undo: {{{SHELL}}}"), None),
         (format!("{SHELL}, expect: [exitcode = 0]"), None),
-        (format!("{SHELL}, expect: [exitcode = 0], undo: {{{SHELL}}}"), Some("undo: shell.run")),
-        (format!("{SHELL}, follow: true, undo: {{{SHELL}}}"), None),
-        (format!("action: puppet.disable, undo: {{{SHELL}, follow: false}}"), None),
-        ("action: shell.start, inputs: {command: x}".to_owned(), None),
-        (PUPPET.to_owned(), Some("action: puppet.runonce is good even if")),
-        (format!("{PUPPET}{LATER}"), None),
-        (format!("{PUPPET}, follow: false"), None),
+        (format!("{LONG}, timeout: 5m"), Some("timeout: is shorter")),
+        (format!("{LONG}, timeout: 15m"), None),
+        (PUPPET.to_owned(), None),
+        (format!("{PUPPET}, retry: {{times: 2}}"), Some("retry: repeats work")),
+        (format!("{PUPPET}, retry: {{times: 2}}, follow: false"), None),
+        (format!("{PUPPET}, expect: [result = changed]"), Some("expect: tests the result")),
         (format!("{PUPPET}, follow: true, expect: [result =~ changed, result != failed]"), None),
         (format!("{PUPPET}, follow: true, expect: [result = succeeded]"), Some("expect: ")),
         (format!("{PUPPET}, follow: true, expect: [result != chagned]"), Some("expect: ")),
