@@ -4,6 +4,7 @@
 //!
 //! A command exits with **1** (`Exit::Warning`) if nothing has failed, and:
 //!
+//! - it has followed a Puppet run whose success is unconfirmed, because its log is missing; or
 //! - it has `--job`, and the job waits: for nodes that are down or beyond its `--limit`, for a site that is
 //!   away, for a region that the user allows to be missing, or with `--strict` for a list of nodes; or
 //! - it has only `--strict`, and has missed a known node, such a site or such a region; or no gateway has
@@ -16,6 +17,7 @@
 
 mod leftovers;
 mod lines;
+mod majority;
 mod steps;
 mod verdict;
 
@@ -100,6 +102,8 @@ pub(crate) fn decide(ending: &Ending<'_>) -> Outcome {
         JobUse::Run(run) if run.job.is_named_by_job_option() => exit_with_named_job(run, ending),
         JobUse::None | JobUse::Exceptions(_) | JobUse::Run(_) => exit_without_named_job(ending),
     };
+    let is_unconfirmed = ending.job().is_some_and(Job::has_new_unconfirmed_nodes);
+    let exit = if exit == Exit::Good && is_unconfirmed { Exit::Warning } else { exit };
     Outcome { exit, lines: lines::closing(ending) }
 }
 

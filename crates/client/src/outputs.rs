@@ -97,6 +97,11 @@ impl Output {
         })
     }
 
+    /// Returns true for the outputs that the client derives from the summary of a Puppet run.
+    pub(crate) fn describes_last_run(&self) -> bool {
+        self.source == Source::LastRun
+    }
+
     /// Returns true if the values are those of [`LastRun::RESULTS`].
     pub(crate) fn is_run_result(&self) -> bool {
         self.source == Source::LastRun && self.path == RESULT

@@ -20,6 +20,7 @@
 mod changes;
 mod error_text;
 mod failures;
+mod missing_logs;
 
 use std::time::UNIX_EPOCH;
 
@@ -29,6 +30,7 @@ use serde_json::{Map, Value};
 pub(crate) use self::changes::{RESOURCES, RESOURCES_INCOMPLETE, resources_text};
 pub(crate) use self::error_text::without_node;
 pub(crate) use self::failures::{EXEC_OUTPUT, FAILURES, FailureDetails, RunFailure, RunFailures};
+pub(crate) use self::missing_logs::{LOG_LOST, missing_logs_warning};
 use crate::results::RpcReply;
 
 /// The data of a reply.

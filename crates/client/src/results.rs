@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
+use antiphon_playbook::ActionRules;
 use antiphon_wire::Reply;
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -115,6 +116,8 @@ pub struct Results {
     pub(crate) silent_namesakes: BTreeSet<(String, ReplyOrigin)>,
     /// True if the client has made each reply from a node's result, for `--wait`.
     pub(crate) is_followed: bool,
+    /// True if the outputs of a reply can show a failure, by the rules of the action.
+    pub(crate) judges_outputs: bool,
     /// The statistics.
     pub stats: Stats,
 }
@@ -129,7 +132,34 @@ impl Results {
             origins: Vec::new(),
             silent_namesakes: BTreeSet::new(),
             is_followed: false,
+            judges_outputs: false,
             stats,
+        }
+    }
+
+    /// Returns the reason why a node has failed although its reply has status 0.
+    pub(crate) fn failure_in_outputs(&self, reply: &RpcReply) -> Option<String> {
+        if !self.judges_outputs || !reply.status.is_ok() {
+            return None;
+        }
+        ActionRules::of(&self.agent, &self.action).failure(&reply.data)
+    }
+
+    pub(crate) fn has_succeeded(&self, reply: &RpcReply) -> bool {
+        reply.status.is_ok() && self.failure_in_outputs(reply).is_none()
+    }
+
+    /// Adds a reply to the statistics.
+    pub fn count(&mut self, reply: &RpcReply) {
+        if self.has_succeeded(reply) {
+            self.stats.ok += 1;
+        } else {
+            self.stats.failed += 1;
+        }
+        let stats = &mut self.stats;
+        let awaited = std::mem::take(&mut stats.any_awaited);
+        if !awaited && !stats.no_responses.remove(&reply.sender) {
+            *stats.unexpected.entry(reply.sender.clone()).or_default() += 1;
         }
     }
 
@@ -154,6 +184,7 @@ impl Results {
             origins,
             silent_namesakes: self.silent_namesakes.clone(),
             is_followed: self.is_followed,
+            judges_outputs: self.judges_outputs,
             ..Self::new(self.agent.clone(), self.action.clone(), self.stats.clone())
         }
     }
@@ -172,9 +203,9 @@ pub struct Stats {
     pub unexpected: BTreeMap<String, usize>,
     /// True while a service request waits for the answer of any single node.
     pub any_awaited: bool,
-    /// The number of replies with status 0.
+    /// The number of replies that show a success.
     pub ok: usize,
-    /// The number of replies with another status.
+    /// The number of other replies.
     pub failed: usize,
     /// The duration of discovery.
     pub discover_time: Duration,
@@ -225,19 +256,6 @@ impl Stats {
                 }
                 true
             }
-        }
-    }
-
-    /// Counts a reply.
-    pub fn count(&mut self, reply: &RpcReply) {
-        if reply.status.is_ok() {
-            self.ok += 1;
-        } else {
-            self.failed += 1;
-        }
-        let awaited = std::mem::take(&mut self.any_awaited);
-        if !awaited && !self.no_responses.remove(&reply.sender) {
-            *self.unexpected.entry(reply.sender.clone()).or_default() += 1;
         }
     }
 

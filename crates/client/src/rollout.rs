@@ -21,20 +21,21 @@ mod watch;
 mod window;
 mod work;
 
+use antiphon_playbook::{ActionRules, FollowedKind};
+
 pub(crate) use driver::{Driver, End, Requests, Step};
 pub(crate) use result::{NodeResults, RESULT, ResultKind, WorkResult};
-pub(crate) use settings::{RunLimits, Settings, StopAt};
+pub(crate) use settings::{RunLimits, Settings};
 pub(crate) use window::{Change, EarlierStart, SILENCE_MAX, Tally, Window};
 pub(crate) use work::FollowedWork;
 
 /// Returns the work of an action, if it can be followed.
 pub(crate) fn followed_work(agent: &str, action: &str) -> Option<&'static dyn FollowedWork> {
-    match (agent, action) {
-        ("puppet", "runonce") => Some(&puppet::PuppetRun),
-        ("shell", "run") => Some(&shell::run::ShellRun),
-        ("shell", "start") => Some(&shell::start::ShellStart),
-        _ => None,
-    }
+    Some(match ActionRules::of(agent, action).followed? {
+        FollowedKind::PuppetRun => &puppet::PuppetRun,
+        FollowedKind::ShellRun => &shell::run::ShellRun,
+        FollowedKind::ShellStart => &shell::start::ShellStart,
+    })
 }
 
 #[cfg(test)]

@@ -38,6 +38,8 @@ pub struct Call<'a> {
     pub nodes: Option<&'a [Identity]>,
     /// The division of the nodes into batches. `None` if all nodes are asked at once.
     pub batches: Option<Batches>,
+    /// False if only the status of a reply counts, because the user has another rule for its outputs.
+    pub(crate) judges_outputs: bool,
     /// The timeout of a batch.
     pub timeout: Duration,
 }

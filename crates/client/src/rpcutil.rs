@@ -30,6 +30,7 @@ impl Rpcutil {
             collective,
             nodes: Some(nodes),
             batches: None,
+            judges_outputs: true,
             timeout: client.config.discovery_timeout + ddl.timeout() + patience_for(nodes.len()),
         }
     }

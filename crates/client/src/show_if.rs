@@ -124,6 +124,11 @@ pub(crate) fn tests_output(conditions: &[Condition], name: &str) -> bool {
     conditions.iter().any(|condition| condition.output.name == name)
 }
 
+/// Returns true if one of the conditions tests an output that is derived from the summary of a Puppet run.
+pub(crate) fn tests_last_run(conditions: &[Condition]) -> bool {
+    conditions.iter().any(|condition| condition.output.describes_last_run())
+}
+
 /// Tests the data of a successful reply. All conditions must hold.
 pub(crate) fn test<'a>(conditions: &'a [Condition], data: &Map<String, Value>) -> Match<'a> {
     let mut result = Match::Yes;

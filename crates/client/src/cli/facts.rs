@@ -149,6 +149,7 @@ impl FactsArgs {
             collective: &wanted.collective,
             nodes: Some(&found.nodes),
             batches: None,
+            judges_outputs: true,
             timeout: listen.saturating_add(ddl.timeout()),
         };
         let bar = !self.format.is_document();

@@ -2,6 +2,7 @@
 
 mod absent;
 mod help;
+mod logs;
 mod print;
 mod run;
 mod wait;
@@ -27,6 +28,7 @@ use crate::client::Client;
 use crate::config::Config;
 use crate::console::Console;
 use crate::environment::Environment;
+use crate::job::JobSettings;
 use crate::limit::{Limit, Pick};
 use crate::options::Options;
 use crate::render::Show;
@@ -80,19 +82,18 @@ pub struct ReqArgs {
     /// Have the nodes send their replies to this subject, and do not wait for them
     #[arg(long, value_name = "SUBJECT", conflicts_with_all = ["group", "group_by"])]
     pub reply_to: Option<String>,
-    /// For puppet runonce, shell start and shell run: count a node as done only when its run or command
-    /// has succeeded. --batch then starts the next node as soon as one has finished. Use shell start for
-    /// long commands. With shell run, Choria's agent reports exit code 0 for a command that a signal has
-    /// ended
+    /// For puppet runonce and shell start: follow each run or command to its end, and count a node as done
+    /// only if it has succeeded. For these and for shell run, --batch then starts the next node as soon as
+    /// one has finished
     #[arg(long, conflicts_with = "reply_to")]
     wait: bool,
-    /// How long a Puppet run may take to appear, in addition to any splay [default: 2m]
-    #[arg(long, value_name = "DURATION", value_parser = duration, requires = "wait")]
+    /// With --wait: how long a Puppet run may take to appear, in addition to any splay [default: 2m]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
     start_timeout: Option<Duration>,
-    /// How long a Puppet run or a command may take before its result is unknown, and how long to wait for
-    /// a node that is busy with another run. It kills nothing. For shell run, the input timeout= takes its
+    /// With --wait: how long a Puppet run or a command may take before its result is unknown, and how long
+    /// to wait for a node that is busy with another run. It kills nothing. For shell run, the input timeout= takes its
     /// place [default: 30m]
-    #[arg(long, value_name = "DURATION", value_parser = duration, requires = "wait")]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
     run_timeout: Option<Duration>,
     /// Show only the successful replies that match OUTPUT=VALUE, or another of the operators == != =~ <
     /// <= > >=; all conditions must hold. This does not select nodes: all of them still run the action
@@ -121,7 +122,8 @@ pub struct BatchArgs {
     #[arg(long, value_name = "SEED", requires = "limit")]
     pub limit_seed: Option<u64>,
     /// Do not send the request to further nodes while more than N nodes have failed or not replied, such
-    /// as 0, 10 or 5%. Needs --batch or --job
+    /// as 0, 10 or 5%. Needs --batch or --job. Implies --wait for puppet runonce and shell start [default:
+    /// stop batches of commands, service starts, Puppet runs and tasks once most nodes have failed]
     #[arg(long, value_name = "N")]
     pub stop_at: Option<String>,
 }
@@ -150,7 +152,9 @@ impl ReqArgs {
         let environment = &environment.with_options(self.options());
         // Reports mistakes in the request before connecting to a broker.
         let planned = self.connect.profile(environment);
-        let planned = planned.and_then(|profile| self.checked(&profile.config, console));
+        let planned = planned.and_then(|profile| {
+            self.checked(&profile.config, Some(&JobSettings::of(environment)), console)
+        });
         let prepared = match planned {
             Ok(plan) if plan.is_for_any_node() => refuse_list("the broker", environment),
             Ok(plan) => {
@@ -175,8 +179,12 @@ impl ReqArgs {
     }
 
     async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
-        let plan = self.checked(&session.client.config, session.console)?;
-        session.prints_table = self.wait || self.grouping.is_grouped();
+        let plan = self.checked(
+            &session.client.config,
+            session.client.job_settings.as_ref(),
+            session.console,
+        )?;
+        session.prints_table = plan.wait.is_some() || self.grouping.is_grouped();
         warnings::before_request(self, &session.client.config.libraries, session.console);
         if self.format.is_document() && !matches!(self.show(), Show::Described | Show::All) {
             session.console.warn(
@@ -189,8 +197,14 @@ impl ReqArgs {
     }
 
     /// Plans the request. If it is refused, also mentions a damaged DDL, which may be the reason.
-    fn checked(&self, config: &Config, console: &mut Console) -> Result<Plan, CommandError> {
-        self.plan(config).inspect_err(|_| warnings::after_refusal(self, &config.libraries, console))
+    fn checked(
+        &self,
+        config: &Config,
+        settings: Option<&JobSettings>,
+        console: &mut Console,
+    ) -> Result<Plan, CommandError> {
+        self.plan(config, settings)
+            .inspect_err(|_| warnings::after_refusal(self, &config.libraries, console))
     }
 
     fn show(&self) -> Show {

@@ -126,6 +126,11 @@ impl View {
         Ok(Self { is_grouped, columns, conditions: Vec::new() })
     }
 
+    /// Returns true if the table has a column that is derived from the summary of a Puppet run.
+    pub(super) fn groups_by_last_run(&self) -> bool {
+        self.columns.describe_last_run()
+    }
+
     /// Prints the table on standard output.
     pub(super) async fn print_table(
         &self,
@@ -223,7 +228,10 @@ pub(super) fn verdict(results: &Results, console: &mut Console) -> Verdict {
 /// first and may have scrolled away. The closing lines of a named job count them already.
 pub(super) fn mention_failures(fleet: &Fleet<'_>, session: &mut Session<'_>) {
     let failed = fleet.failed();
+    // The failures that only outputs show get their own warning.
+    let is_warned_of = matches!(fleet.replies, Replies::Action(results) if results.replies.iter().all(|reply| reply.status.is_ok()));
     if !failed.is_empty()
+        && !is_warned_of
         && session.console.progress
         && !session.client.job.is_named_by_job_option()
     {

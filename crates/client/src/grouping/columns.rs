@@ -93,6 +93,15 @@ impl Columns {
         Self::Described { listed, counted }
     }
 
+    /// Returns true if a column is derived from the summary of a Puppet run.
+    pub(crate) fn describe_last_run(&self) -> bool {
+        match self {
+            Self::LastRun => true,
+            Self::Chosen(outputs) => outputs.iter().any(Output::describes_last_run),
+            Self::Described { .. } | Self::Identical { .. } => false,
+        }
+    }
+
     /// Returns the index of the column with the results of Puppet runs, if there is one.
     pub(super) fn result_column(&self) -> Option<usize> {
         match self {

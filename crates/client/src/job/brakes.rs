@@ -2,20 +2,19 @@
 //!
 //! Each run sets them again, so neither is part of a named job's identity.
 
-use antiphon_playbook::Count;
 use antiphon_wire::Identity;
 
-use super::{Job, Progress, State};
+use super::{Job, MajorityRule, Progress, State, StopAt, StopRule};
 use crate::limit::{Limit, Pick};
 
 /// The values of these options.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Brakes {
     /// The most nodes that a named job asks in all its runs.
     pub(super) limit: Option<Limit>,
-    stop_at: Option<Count>,
-    /// The most nodes that may be in trouble when a batch is sent, by `stop_at`.
-    allowed_failures: usize,
+    stop_rule: StopRule,
+    /// The number of nodes in trouble that never stop the job. `None` if no number does.
+    allowed_failures: Option<usize>,
     /// The number of nodes in trouble that do not count, because an earlier command has asked them, and
     /// the job has no name.
     ignored_failures: usize,
@@ -27,29 +26,29 @@ impl Progress {
 
     /// Returns the number of nodes that have failed only for that reason.
     pub(crate) fn cached(&self) -> usize {
-        let nodes = self.messages.nodes_with(Self::CACHED_CATALOG);
+        let nodes = self.messages.nodes_with(|message| message == Self::CACHED_CATALOG);
         nodes.filter(|node| self.state(node) == Some(State::Failed)).count()
     }
 }
 
 impl Job {
-    pub(crate) fn set_stop_at(&mut self, stop_at: Option<Count>) {
-        self.brakes.stop_at = stop_at;
+    pub(crate) fn set_stop_rule(&mut self, rule: StopRule) {
+        // Without `--stop-at`, a rerun must not get three further attempts, even by the job's file.
+        let counts_all_runs =
+            self.has_user_chosen_name() || (rule.majority().is_some() && self.has_earlier_runs());
+        self.brakes.stop_rule = rule;
         // A node whose result the command fetches counts as its own. Otherwise its success would make room
         // for a new failure.
         let earlier = self.failures() - self.progress.followable(State::Silent);
-        self.brakes.ignored_failures = if self.has_user_chosen_name() { 0 } else { earlier };
+        self.brakes.ignored_failures = if counts_all_runs { 0 } else { earlier };
         self.update_allowed_failures();
     }
 
     /// Applies a percentage of `--stop-at` to the present nodes. That takes a look at each of them, so
     /// it is not done for each batch.
     pub(super) fn update_allowed_failures(&mut self) {
-        self.brakes.allowed_failures = match self.brakes.stop_at {
-            None => return,
-            Some(Count::Nodes(allowed)) => allowed,
-            Some(share) => share.of(self.percent_base()),
-        };
+        let nodes = if self.current.is_empty() { self.size() } else { self.percent_base() };
+        self.brakes.allowed_failures = self.brakes.stop_rule.allowed_failures(nodes);
     }
 
     /// Returns the number of nodes to which the percentages of `--stop-at` and `--batch` refer. For a job with
@@ -58,25 +57,47 @@ impl Job {
         if self.has_user_chosen_name() { self.size() } else { self.current.len() }
     }
 
-    /// Returns the number of nodes in trouble, if it is more than `--stop-at` allows.
+    /// Returns the number of nodes in trouble, if they stop the job.
     pub(crate) fn excess_failures(&self) -> Option<usize> {
-        let Brakes { stop_at, allowed_failures, ignored_failures, .. } = self.brakes;
-        let failures = self.failures().saturating_sub(ignored_failures);
-        (stop_at.is_some() && failures > allowed_failures).then_some(failures)
+        let stop = self.stop_at().filter(|stop| stop.is_exceeded(0, 0))?;
+        Some(stop.earlier.saturating_sub(self.brakes.ignored_failures))
     }
 
     /// Returns true if the job is stopped, and stays so even if all results that it can fetch are good.
     pub(super) fn stays_stopped(&self) -> bool {
-        let may_pass = self.progress.followable(State::Silent);
-        self.excess_failures().is_some_and(|failures| {
-            failures.saturating_sub(may_pass) > self.brakes.allowed_failures
+        let silent = self.progress.followable(State::Silent);
+        let running = self.progress.followable(State::Running);
+        self.stop_at().is_some_and(|stop| {
+            StopAt { earlier: stop.earlier.saturating_sub(silent), ..stop }
+                .is_exceeded(0, silent + running)
         })
     }
 
-    /// Returns the number of nodes in trouble that `--stop-at` allows in the whole job.
-    pub(crate) fn allowed_failures(&self) -> Option<usize> {
-        let Brakes { stop_at, allowed_failures, ignored_failures, .. } = self.brakes;
-        stop_at.map(|_| allowed_failures.saturating_add(ignored_failures))
+    /// Returns the rule that stops the job, with the results of all its runs so far.
+    pub(crate) fn stop_at(&self) -> Option<StopAt> {
+        let ignored = self.brakes.ignored_failures;
+        Some(StopAt {
+            allowed: self.brakes.allowed_failures?.saturating_add(ignored),
+            earlier: self.failures(),
+            earlier_successes: self.majority_rule().map(|_| self.successes() + ignored),
+        })
+    }
+
+    pub(crate) fn majority_rule(&self) -> Option<&MajorityRule> {
+        self.brakes.stop_rule.majority()
+    }
+
+    /// Returns the number of nodes that count against the failures, without `--stop-at`.
+    pub(crate) fn successes(&self) -> usize {
+        self.progress.count(|state| state == State::Done) + self.already_so()
+    }
+
+    /// Returns the number of failed nodes that count as successes without `--stop-at`, because they have
+    /// refused the action only for being in the desired state.
+    fn already_so(&self) -> usize {
+        let Some(rules) = self.majority_rule().and_then(|rule| rule.action) else { return 0 };
+        let nodes = self.progress.messages.nodes_with(|message| rules.reports_already_so(message));
+        nodes.filter(|node| self.progress.state(node) == Some(State::Failed)).count()
     }
 
     /// Returns true if `--limit` keeps the job from asking any node that it has not asked before.
@@ -114,11 +135,15 @@ impl Job {
     /// Returns the number of nodes in trouble. A task that has outlasted `--timeout` counts like a silent
     /// node, because it may still fail. A Puppet run that is within its time limit does not count, and
     /// neither does a node on which Puppet is disabled, or keeps its cached catalog.
-    pub(crate) fn failures(&self) -> usize {
+    fn failures(&self) -> usize {
         let progress = &self.progress;
         let troubled = progress.count(|state| {
             matches!(state, State::Failed | State::Undone | State::Silent | State::Running)
         });
-        troubled - progress.followable(State::Running) - progress.disabled() - progress.cached()
+        troubled
+            - progress.followable(State::Running)
+            - progress.disabled()
+            - progress.cached()
+            - self.already_so()
     }
 }

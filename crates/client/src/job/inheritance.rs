@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::file::JobFile;
 use super::record::{Label, Names, Record};
-use super::{Access, Job, JobError, JobSettings, Reason, Scope, State, is_stored};
+use super::{Access, Job, JobError, JobSettings, Reason, Scope, State};
 
 /// The message of a node on which the other job's action may have followed that of this job.
 const OVERTAKEN: &str = "the job of --from-job may have changed it after this job had asked it";
@@ -122,10 +122,7 @@ impl Job {
 /// Returns the origin of the nodes that the job of `--job` or `--except` has taken over. Ignores errors,
 /// because opening that job reports them.
 pub(crate) fn stored_origin(settings: &JobSettings) -> Option<Origin> {
-    let path = match &settings.options().job {
-        Some(name) => settings.folder().ok()?.path(&name.parse().ok()?),
-        None => settings.options().except.iter().find(|path| is_stored(path))?.clone(),
-    };
+    let path = settings.stored_path()?;
     let (_, content) = JobFile::open(&path, Access::Read).ok()?;
     content.progress.inheritance.map(|inheritance| inheritance.origin)
 }

@@ -16,8 +16,11 @@ impl Labels {
         self.0.get(node).map(|text| &**text)
     }
 
-    pub(super) fn nodes_with(&self, wanted: &str) -> impl Iterator<Item = &Identity> {
-        self.0.iter().filter(move |(_, text)| ***text == *wanted).map(|(node, _)| node)
+    pub(super) fn nodes_with(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> impl Iterator<Item = &Identity> {
+        self.0.iter().filter(move |(_, text)| is_wanted(text)).map(|(node, _)| node)
     }
 
     /// Groups nodes by their text. Nodes without one are under `None`.

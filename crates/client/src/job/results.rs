@@ -7,7 +7,7 @@ use antiphon_wire::{Identity, RequestId};
 
 use super::record::{Hold, Label, Names, Record};
 use super::starts::{self, Start};
-use super::{Job, JobError, Review, State, is_askable, millis, now_ms};
+use super::{Job, JobError, Progress, Review, State, is_askable, millis, now_ms};
 use crate::text::{cut_middle, message_line};
 
 /// The number of characters that are stored from the start of a long message.
@@ -269,7 +269,9 @@ impl Job {
     /// Returns a message as it is stored. Returns `None` if it is empty, or if there are too many.
     fn shorten(&mut self, message: &str) -> Option<String> {
         let text = cut_middle(message_line(message).trim(), START_CHARS, END_CHARS);
-        if !text.is_empty() && self.messages.len() < MESSAGES_MAX {
+        // That mark decides the exit code, so the limit must not drop it.
+        let has_room = self.messages.len() < MESSAGES_MAX || text == Progress::UNCONFIRMED;
+        if !text.is_empty() && has_room {
             self.messages.insert(text.clone());
         }
         self.messages.contains(&text).then_some(text)

@@ -8,9 +8,10 @@ use antiphon_wire::Identity;
 use super::steps::{
     Detail, has_results_to_fetch, hold_of, retry_silent_step, retry_step, steps, undos,
 };
-use super::{Ending, JobRun, JobUse, Leftovers, Offer};
+use super::{Ending, JobRun, JobUse, Leftovers, Offer, majority};
 use crate::job::{Job, JobKind, Scope, State, format_rfc3339, name_of_stored};
 use crate::missed::UNKNOWN_REGION;
+use crate::puppet_run::missing_logs_warning;
 use crate::shortfall::Shortfall;
 use crate::text::some_nodes;
 
@@ -43,6 +44,7 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
             lines.extend(nothing_sent(run));
             lines.extend(silent_nodes(run.job));
             lines.extend(open_nodes(run.job, ending));
+            lines.extend(unconfirmed_nodes(run.job));
             if run.job.is_named_by_job_option() {
                 lines.extend(ending.shortfall.missed.lines());
                 lines.extend(standing(run.job, ending));
@@ -56,6 +58,7 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
                 }
                 lines.extend(offer(run, ending));
             }
+            lines.extend(majority::continuation(run.job));
         }
     }
     lines
@@ -138,6 +141,12 @@ fn silent_nodes(job: &Job) -> Option<String> {
     Some(format!(
         "warning: check these nodes, which never replied and will not get the request again, because they may have run it: {nodes}"
     ))
+}
+
+/// Names the nodes whose success earlier commands could not confirm.
+pub(super) fn unconfirmed_nodes(job: &Job) -> Option<String> {
+    let nodes: Vec<_> = job.earlier_unconfirmed_nodes().map(|node| (node.as_str(), None)).collect();
+    Some(format!("warning: {}", missing_logs_warning(&nodes)?))
 }
 
 /// Names the other nodes that earlier commands have left open.
@@ -294,6 +303,9 @@ fn reason_to_stop(job: &Job, ending: &Ending<'_>) -> Option<String> {
 }
 
 fn reason_to_stop_at(job: &Job) -> Option<String> {
+    if job.majority_rule().is_some() {
+        return majority::reason(job);
+    }
     let nodes = human::count(job.excess_failures()? as u64, "node");
     Some(format!(
         "No more requests are sent, because --stop-at does not allow {nodes} to fail or to have no result."
@@ -306,6 +318,10 @@ fn offer(JobRun { job, run, store_error, .. }: &JobRun<'_>, ending: &Ending<'_>)
         return vec![format!(
             "warning: cannot record which nodes got the request, so --except cannot finish this job: {error}; set XDG_STATE_HOME to a writable directory"
         )];
+    }
+    // The option alone would not continue such a job.
+    if majority::has_stopped(job) {
+        return retries_before_rerun(job, ending);
     }
     let is_watched = ending.options.is_at_terminal || ending.options.is_interrupted;
     let is_wanted = match run.offer {

@@ -10,7 +10,7 @@ use super::pretty::pretty;
 use super::style::Style;
 use crate::aggregate::{Summary, summarise};
 use crate::ddl::{Action, Display};
-use crate::results::{Results, RpcReply, Status};
+use crate::results::{Results, RpcReply};
 use crate::text::{clean, column};
 
 /// The replies to show.
@@ -30,14 +30,14 @@ pub enum Show {
 }
 
 impl Show {
-    fn shows(self, action: &Action, status: Status) -> bool {
+    fn shows(self, action: &Action, has_succeeded: bool) -> bool {
         let wanted = match (self, action.display) {
             (Self::Described, Display::Ok) | (Self::Ok, _) => Some(true),
             (Self::Described, Display::Failed) | (Self::Failed, _) => Some(false),
             (Self::Described, Display::Always) | (Self::All, _) => None,
             (Self::None, _) => return false,
         };
-        wanted.is_none_or(|ok| ok == status.is_ok())
+        wanted.is_none_or(|ok| ok == has_succeeded)
     }
 }
 
@@ -95,7 +95,10 @@ fn shown<'a>(
 ) -> impl Iterator<Item = &'a RpcReply> {
     let (good, failed): (Vec<_>, Vec<_>) =
         results.replies.iter().partition(|reply| reply.status.is_ok());
-    failed.into_iter().chain(good).filter(move |reply| show.shows(action, reply.status))
+    failed
+        .into_iter()
+        .chain(good)
+        .filter(move |reply| show.shows(action, results.has_succeeded(reply)))
 }
 
 fn as_received(reply: &RpcReply) -> String {
@@ -106,7 +109,8 @@ fn as_received(reply: &RpcReply) -> String {
 /// at the position of its first reply.
 pub fn senders(results: &Results, action: &Action, show: Show) -> String {
     let mut seen = BTreeSet::new();
-    let shown = results.replies.iter().filter(|reply| show.shows(action, reply.status));
+    let shown =
+        results.replies.iter().filter(|reply| show.shows(action, results.has_succeeded(reply)));
     let first = shown.filter(|reply| seen.insert(reply.sender.as_str()));
     first.map(|reply| format!("{}\n", reply.sender)).collect()
 }

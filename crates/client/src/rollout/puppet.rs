@@ -6,13 +6,14 @@ pub(super) mod watch;
 
 use std::time::Duration;
 
+use antiphon_playbook::ActionRules;
 use serde_json::{Map, Value};
 
 use self::watch::RunWatch;
 use super::result::{NodeResults, ResultKind, WorkResult};
 use super::settings::Settings;
 use super::watch::Watch;
-use super::work::{FollowedWork, NotesWithoutWait, StartOutcome, add_outputs};
+use super::work::{FollowedWork, StartOutcome, add_outputs};
 use crate::ddl::{Action, Display};
 use crate::job::{Acceptance, AcceptedRun};
 use crate::puppet_run::{self, Refusal};
@@ -32,8 +33,8 @@ const SPLAY_SECONDS_MAX: u64 = 3600;
 pub(super) struct PuppetRun;
 
 impl FollowedWork for PuppetRun {
-    fn runs_in_background(&self) -> bool {
-        true
+    fn rules(&self) -> &'static ActionRules {
+        ActionRules::of("puppet", "runonce")
     }
 
     /// Turns off the splay, unless the user has decided about it. A batch protects the Puppet Server
@@ -106,9 +107,8 @@ impl FollowedWork for PuppetRun {
         table::notes(results, settings)
     }
 
-    fn notes_without_wait(&self) -> NotesWithoutWait {
-        let note = "Puppet was only started. With --wait, you would see where it fails";
-        NotesWithoutWait { with_stop_at: None, after_replies: Some(note) }
+    fn note_without_wait(&self) -> Option<&'static str> {
+        Some("Puppet was only started. With --wait, you would see where it fails")
     }
 }
 

@@ -15,6 +15,9 @@ pub(super) const MESSAGE: &str = "message";
 /// The output with anything else that a person should know about a result.
 pub(crate) const NOTE: &str = "note";
 
+/// The output with the reason why the log of a Puppet run could not be fetched.
+pub(super) const LOG_ERROR: &str = "log_error";
+
 /// The message of a node that has not replied to the request itself.
 pub(super) const NO_REPLY: &str = "no reply to the request";
 

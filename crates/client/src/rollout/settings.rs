@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 
 use super::work::FollowedWork;
+use crate::job::StopAt;
 use crate::rpc::Batches;
 
 /// The settings of one command.
@@ -15,6 +16,7 @@ pub(crate) struct Settings {
     pub(crate) inputs: Map<String, Value>,
     /// The number of slots, and the pause before a free one is used again. `None` starts all nodes at once.
     pub(crate) batches: Option<Batches>,
+    /// The rule for stopping. Its earlier failures omit the nodes that the window follows again.
     pub(crate) stop_at: Option<StopAt>,
     /// The time to wait for the reply to each request.
     pub(crate) reply_timeout: Duration,
@@ -23,14 +25,6 @@ pub(crate) struct Settings {
     pub(crate) limits: RunLimits,
     /// True if a Puppet run without a log counts as unknown.
     pub(crate) is_strict: bool,
-}
-
-/// The number of failures beyond which no node starts.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct StopAt {
-    pub(crate) allowed: usize,
-    /// The failures of earlier commands, apart from the nodes that the window follows again.
-    pub(crate) earlier: usize,
 }
 
 /// The time limits of the work. Both begin with the request, and the splay of a Puppet run is added to both.

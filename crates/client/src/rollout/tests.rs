@@ -19,7 +19,7 @@ use super::shell::run::ShellRun;
 use super::shell::start::ShellStart;
 use super::watch::Poll;
 use super::*;
-use crate::job::{Acceptance, AcceptedRun, Start};
+use crate::job::{Acceptance, AcceptedRun, Start, StopAt};
 use crate::results::{RpcReply, Status};
 use crate::rpc::Batches;
 

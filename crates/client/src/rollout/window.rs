@@ -34,9 +34,9 @@ pub(crate) use self::node::Tally;
 use self::node::{Indexes, Node, Phase};
 pub(crate) use self::replies::SILENCE_MAX;
 use super::result::{NO_REPLY, ResultKind, WorkResult};
-use super::settings::{Settings, StopAt};
+use super::settings::Settings;
 use super::watch::Poll;
-use crate::job::Acceptance;
+use crate::job::{Acceptance, StopAt};
 
 /// The shortest time between two rounds of polls.
 const ROUND: Duration = Duration::from_millis(200);
@@ -342,7 +342,7 @@ impl Window {
     }
 
     fn is_stopped(&self) -> bool {
-        let is_exceeded = |stop: StopAt| stop.earlier + self.tally.failures > stop.allowed;
+        let is_exceeded = |stop: StopAt| stop.is_exceeded(self.tally.failures, self.tally.done);
         self.is_closed || self.settings.stop_at.is_some_and(is_exceeded)
     }
 

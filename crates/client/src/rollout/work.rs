@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
+use antiphon_playbook::ActionRules;
 use serde_json::{Map, Value};
 
 use super::result::{MESSAGE, NodeResults, RESULT, ResultKind, WorkResult};
@@ -19,23 +20,13 @@ const COMMON_OUTPUTS: [(&str, &str); 2] = [(RESULT, "Result"), (MESSAGE, "Messag
 /// A kind of work that can be followed to its end: what to send, what the reply means, and how to show the
 /// results. If the work continues after the reply, a [`Watch`] decides what to poll next.
 pub(crate) trait FollowedWork: Debug + Sync {
-    /// Returns true if a node replies at once, so that polls fetch the result, even in a later command.
-    fn runs_in_background(&self) -> bool;
+    /// Returns the entry of the work's action in the table of special actions.
+    fn rules(&self) -> &'static ActionRules;
 
     /// Changes the inputs of a request that goes to only some nodes at a time.
     fn adapt_to_batch(&self, _inputs: &mut Map<String, Value>) {}
 
-    /// Returns how long a node may need for a reply. `declared` is the timeout in the agent's description.
-    fn reply_time(
-        &self,
-        declared: Duration,
-        _inputs: &Map<String, Value>,
-        _: RunLimits,
-    ) -> Duration {
-        declared
-    }
-
-    /// Returns true if the work may begin some time after its reply, so that [`RunLimits::start`] applies.
+    /// Returns true if the work may begin some time after its reply, so that `--start-timeout` applies.
     fn has_start_limit(&self) -> bool {
         false
     }
@@ -85,7 +76,10 @@ pub(crate) trait FollowedWork: Debug + Sync {
         Vec::new()
     }
 
-    fn notes_without_wait(&self) -> NotesWithoutWait;
+    /// Returns the note for a user at a terminal who has started the work without `--wait`.
+    fn note_without_wait(&self) -> Option<&'static str> {
+        None
+    }
 }
 
 /// The meaning of the reply to the request that starts the work.
@@ -102,14 +96,22 @@ pub(crate) enum StartOutcome {
     Ended(WorkResult),
 }
 
-/// The notes for a user at a terminal who starts the work without `--wait`.
-pub(crate) struct NotesWithoutWait {
-    /// The note before a request with `--stop-at`.
-    pub(crate) with_stop_at: Option<&'static str>,
-    pub(crate) after_replies: Option<&'static str>,
-}
-
 impl dyn FollowedWork {
+    /// Returns true if a node replies at once, so that polls fetch the result, even in a later command.
+    pub(crate) fn runs_in_background(&self) -> bool {
+        self.rules().runs_in_background()
+    }
+
+    /// Returns how long a node may need for a reply. `declared` is the timeout in the agent's DDL.
+    pub(crate) fn reply_time(
+        &self,
+        declared: Duration,
+        inputs: &Map<String, Value>,
+        limits: RunLimits,
+    ) -> Duration {
+        self.rules().reply_time(declared, inputs, limits.end)
+    }
+
     /// Returns the values that the output [`RESULT`] can have.
     pub(crate) fn results(&self) -> Vec<&'static str> {
         let common =

@@ -12,6 +12,7 @@ use super::{Call, CallError, INVALID_REPLY, Progress, Recipients, patience_for};
 use crate::client::{Exchange, Next, Targets, deadline};
 use crate::discovery::Continue;
 use crate::job::{NodeResult, State};
+use crate::last_lines::LastLines;
 use crate::reach::{RouteWatch, SilenceWatch, Survey};
 use crate::regions::ReplyOrigin;
 use crate::request::Ask;
@@ -54,7 +55,10 @@ impl<'a, 'c> Run<'a, 'c> {
             Some(nodes) => Stats::new(id, nodes.iter().map(Identity::as_str)),
             None => Stats::for_service(id),
         };
-        let results = Results::new(agent.to_string(), call.action.to_owned(), stats);
+        let results = Results {
+            judges_outputs: call.judges_outputs,
+            ..Results::new(agent.to_string(), call.action.to_owned(), stats)
+        };
         let message = body.to_string().into_bytes();
         Ok(Self {
             exchange,
@@ -229,8 +233,7 @@ impl<'a, 'c> Run<'a, 'c> {
         origin: ReplyOrigin,
         progress: &mut dyn FnMut(Progress<'_>),
     ) {
-        let Results { stats, replies, origins, silent_namesakes, .. } = &mut self.results;
-        if replies.len() >= stats.discovered.saturating_add(SURPLUS_MAX) {
+        if self.results.replies.len() >= self.results.stats.discovered.saturating_add(SURPLUS_MAX) {
             let trouble = format!("ignored a reply from {}: too many replies", reply.sender);
             return progress(Progress::Trouble(&trouble));
         }
@@ -241,13 +244,17 @@ impl<'a, 'c> Run<'a, 'c> {
         {
             reply.status = Status::OK;
         }
-        let result = if reply.status.is_ok() {
+        let result = if let Some(reason) = self.results.failure_in_outputs(&reply) {
+            let message = LastLines::of(&reply.sender, &reply.data).stored_with(&reason);
+            NodeResult { state: State::Failed, message }
+        } else if reply.status.is_ok() {
             State::Done.into()
         } else {
             NodeResult { state: State::Failed, message: reply.reason().to_owned() }
         };
         self.exchange.note_reply(&reply.sender, result);
-        stats.count(&reply);
+        self.results.count(&reply);
+        let Results { stats, replies, origins, silent_namesakes, .. } = &mut self.results;
         if !silent_namesakes.is_empty() {
             silent_namesakes.remove(&(reply.sender.clone(), origin.clone()));
         }

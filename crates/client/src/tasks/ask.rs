@@ -54,6 +54,7 @@ impl<'a> Asked<'a> {
             collective: self.run.collective,
             nodes: Some(nodes),
             batches: None,
+            judges_outputs: true,
             timeout,
         };
         ask(client, &request, id, progress).await

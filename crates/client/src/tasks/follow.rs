@@ -55,8 +55,16 @@ pub(crate) async fn look_at(
     let (action, data) = status(id);
     // Nodes have as long as the DDL allows, because Choria starts Ruby for each request.
     let timeout = ddl.timeout() + patience_for(nodes.len());
-    let request =
-        Call { ddl: &ddl, action, data, collective, nodes: Some(nodes), batches: None, timeout };
+    let request = Call {
+        ddl: &ddl,
+        action,
+        data,
+        collective,
+        nodes: Some(nodes),
+        batches: None,
+        judges_outputs: true,
+        timeout,
+    };
     let mut trouble = |event: Progress<'_>| {
         if let Progress::Trouble(trouble) = event {
             progress(Event::Trouble(trouble));

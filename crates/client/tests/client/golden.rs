@@ -74,10 +74,10 @@ fn results(request: &Transport, reply: &Transport) -> (Results, antiphon_client:
     let agent = body["agent"].as_str().unwrap().to_owned();
     let action = body["action"].as_str().unwrap().to_owned();
     let reply = RpcReply::read(&reply.reply().unwrap());
-    let mut stats = Stats::new(request.head.id.to_string(), ["n1.example.net"].into_iter());
-    stats.count(&reply);
+    let stats = Stats::new(request.head.id.to_string(), ["n1.example.net"].into_iter());
     let described = find(&agent, &[]).unwrap().action(&action).unwrap().clone();
     let mut results = Results::new(agent, action, stats);
+    results.count(&reply);
     results.replies.push(reply);
     (results, described)
 }

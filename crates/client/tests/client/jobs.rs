@@ -26,11 +26,13 @@ mod slips;
 mod slow;
 mod spared;
 mod step_defaults;
+mod stopping;
 mod task_states;
 mod thawing;
 mod unasked;
 mod undone;
 mod untidy;
+mod verdicts;
 mod waiting;
 mod without_gateway;
 

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use antiphon_errors::Exit;
-use antiphon_playbook::Count;
+use antiphon_playbook::{ActionRules, Count};
 use antiphon_wire::Identity;
 
 use super::search::select;
@@ -16,8 +16,8 @@ use super::{begin, notes, open, store};
 use crate::cli::discovery::{DiscoveryMethod, Found};
 use crate::cli::session::Session;
 use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
-use crate::discovery::Wanted;
-use crate::job::{Access, Acting, Job, Work};
+use crate::discovery::{Source, Wanted};
+use crate::job::{Access, Acting, Job, JobSettings, MajorityRule, StopRule, Work};
 use crate::limit::{Limit, Pick};
 use crate::outcome::{Offer, Run};
 
@@ -30,6 +30,10 @@ pub(in crate::cli) struct JobRunPlan<'a> {
     pub(in crate::cli) batch: &'a BatchArgs,
     pub(in crate::cli) limit: Option<Limit>,
     pub(in crate::cli) stop_at: Option<Count>,
+    /// True if batches stop without `--stop-at`, once most nodes have failed.
+    pub(in crate::cli) stops_by_default: bool,
+    /// The rules of the action. `None` for a task.
+    pub(in crate::cli) rules: Option<&'static ActionRules>,
     pub(in crate::cli) acting: Acting,
     /// True if a job without a name is stored before its first request.
     pub(in crate::cli) is_stored: bool,
@@ -91,6 +95,7 @@ impl JobRunPlan<'_> {
         steps: &impl CommandSpecificSteps,
         session: &mut Session<'_>,
     ) -> Result<Exit, CommandError> {
+        let stop_rule = self.stop_rule(session.client.job_settings.as_ref());
         let Self {
             work,
             mut method,
@@ -98,18 +103,18 @@ impl JobRunPlan<'_> {
             discovery,
             batch,
             limit,
-            stop_at,
             acting,
             is_stored,
             is_harmless,
             is_pipeable,
+            ..
         } = self;
         Box::pin(method.check_list_for_job(wanted, session)).await?;
         let mut open = Box::pin(open(work, wanted, Access::Append, session)).await?;
         open.supply_nodes(&mut method);
         let warning = std::mem::take(&mut open.warning);
         Box::pin(steps.collect_results_since_last_run(&mut open.job, session)).await?;
-        open.job.set_stop_at(stop_at);
+        open.job.set_stop_rule(stop_rule);
 
         let mut chosen = ChosenNodes::default();
         if !open.job.can_skip_search() {
@@ -161,6 +166,21 @@ impl JobRunPlan<'_> {
         };
         let run = Run { offer, is_playbook: false };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)
+    }
+
+    fn stop_rule(&self, settings: Option<&JobSettings>) -> StopRule {
+        let batch = self.batch.batch.filter(|_| self.stops_by_default && self.batch.is_batched());
+        let Some(batch) = batch.filter(|_| self.stop_at.is_none()) else {
+            return self.stop_at.map_or(StopRule::Never, StopRule::At);
+        };
+        // A command cannot be repeated without the pipes from which it has read its lists.
+        let is_repeatable = |settings: &&JobSettings| {
+            let has_piped_list = matches!(&self.method.source, Some(Source::List { origin, .. }) if !origin.is_file());
+            !has_piped_list && settings.options().except.iter().all(|path| path.is_file())
+        };
+        let settings = settings.filter(is_repeatable).filter(|_| !self.work.has_secrets);
+        let arguments = settings.map(|settings| settings.arguments.clone()).unwrap_or_default();
+        StopRule::Majority(MajorityRule { batch, action: self.rules, arguments })
     }
 }
 

@@ -110,6 +110,9 @@ struct Nodes<'a> {
     /// The failed nodes that have refused the request because Puppet is disabled.
     #[schemars(extend("$comment" = "since 0.10.0"))]
     disabled: Vec<&'a str>,
+    /// The done nodes whose Puppet run only looks successful, because its log was missing.
+    #[schemars(extend("$comment" = "since 0.11.0"))]
+    unconfirmed: Vec<&'a str>,
 }
 
 /// The nodes that a job leaves out.
@@ -190,6 +193,7 @@ impl<'a> JobDocument<'a> {
             undone: in_state(State::Undone),
             not_undone: not_undone.collect(),
             tasks: tasks.collect(),
+            unconfirmed: progress.unconfirmed().map(Identity::as_str).collect(),
             disabled: progress.disabled_nodes().map(Identity::as_str).collect(),
         };
         Self { job, nodes }

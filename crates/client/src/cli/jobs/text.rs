@@ -92,6 +92,14 @@ pub(super) fn details(
     properties.extend([("left", left(job).into()), ("file", summary.file.as_str().into())]);
     let mut text: String =
         HEADINGS.iter().map(|(state, title)| nodes(progress, *state, title)).collect();
+    let unconfirmed = progress.unconfirmed().count();
+    if unconfirmed > 0 {
+        writeln!(
+            text,
+            "\nunconfirmed: {unconfirmed} of the done nodes, whose Puppet log was missing"
+        )
+        .ok();
+    }
     let mut steps = Vec::from_iter(warning.map(|warning| format!("warning: {warning}")));
     steps.extend(in_progress(job, running).unwrap_or_else(|| next_steps(job, progress)));
     if !steps.is_empty() {

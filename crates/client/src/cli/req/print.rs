@@ -1,6 +1,7 @@
 //! Prints the replies of `antiphon req`.
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_output::human;
@@ -24,6 +25,10 @@ use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a warning.
 const NAMED: usize = 100;
+/// The same for a warning that has the reason for their failure.
+const NAMED_WITH_REASON: usize = 3;
+/// The maximum number of such warnings.
+const REASONS_MAX: usize = 3;
 
 /// The result of a request, and the way in which it is shown.
 pub(super) struct Report<'a> {
@@ -100,6 +105,7 @@ impl ReqArgs {
             }
             view.print_blocks(&text, &fleet, session).await?;
         }
+        warn_of_failures_in_outputs(results, session.console);
         Ok(verdict)
     }
 
@@ -162,11 +168,34 @@ impl ReqArgs {
             let all = if may_select_failures {
                 human::count(results.replies.len() as u64, "result")
             } else {
-                format!("{} successful replies", stats.ok)
+                let tested = results.replies.iter().filter(|reply| reply.status.is_ok()).count();
+                let kind = if tested == stats.ok { "successful replies" } else { "replies" };
+                format!("{tested} {kind}")
             };
             console.say(&format!("--show-if selects {count} of {all}"));
         }
         Cow::Owned(selected)
+    }
+}
+
+/// Names the nodes that have failed with status 0, because their replies and rows look like any other.
+fn warn_of_failures_in_outputs(results: &Results, console: &mut Console) {
+    let mut by_reason = BTreeMap::<_, BTreeSet<_>>::new();
+    for reply in &results.replies {
+        if let Some(reason) = results.failure_in_outputs(reply) {
+            by_reason.entry(reason).or_default().insert(reply.sender.as_str());
+        }
+    }
+    let mut by_reason: Vec<_> = by_reason.into_iter().collect();
+    by_reason.sort_by_key(|(_, nodes)| Reverse(nodes.len()));
+    for (reason, nodes) in by_reason.iter().take(REASONS_MAX) {
+        let nodes = some_nodes(nodes.iter().copied(), NAMED_WITH_REASON);
+        console.warn(&format!("failed on {nodes}: {reason}"));
+    }
+    let others: usize = by_reason.iter().skip(REASONS_MAX).map(|(_, nodes)| nodes.len()).sum();
+    if others > 0 {
+        console
+            .warn(&format!("failed on {} for other reasons", human::count(others as u64, "node")));
     }
 }
 

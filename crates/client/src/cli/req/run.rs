@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use antiphon_errors::Exit;
+use antiphon_playbook::ActionRules;
 use antiphon_wire::{Filter, Identity};
 use serde_json::{Map, Value};
 
@@ -20,12 +21,12 @@ use crate::client::Client;
 use crate::config::Config;
 use crate::ddl::{Action, AgentDdl, changes_nothing, find};
 use crate::discovery::Wanted;
-use crate::job::{Acting, Inputs, Job, Reason, State, Work};
+use crate::job::{Acting, Inputs, Job, JobSettings, Reason, State, Work};
 use crate::limit::Limit;
 use crate::reach::{Audience, Guess};
 use crate::results::{Results, Stats};
-use crate::rollout::{RunLimits, followed_work};
 use crate::rpc::{Call, Recipients, send_only};
+use crate::show_if;
 
 /// The agent whose requests are not stored as jobs, unless they have a name.
 const UNSTORED_AGENT: &str = "rpcutil";
@@ -98,7 +99,7 @@ impl CommandSpecificSteps for RequestSteps<'_> {
         if found.nodes.is_empty() && absent.is_empty() {
             return self.args.print_empty(self.plan, found, session).await;
         }
-        warnings::before_sending(self.args, session);
+        warnings::before_sending(self.args, session.console);
         let verdict = self.args.send(self.plan, found, absent, session).await?;
         warnings::after_replies(self.args, session.console);
         Ok(verdict)
@@ -106,12 +107,16 @@ impl CommandSpecificSteps for RequestSteps<'_> {
 }
 
 impl ReqArgs {
-    pub(super) fn plan(&self, config: &Config) -> Result<Plan, CommandError> {
+    pub(super) fn plan(
+        &self,
+        config: &Config,
+        settings: Option<&JobSettings>,
+    ) -> Result<Plan, CommandError> {
         self.connect.check_region()?;
         self.filter.check_for_action()?;
         let ddl = find(&self.agent, &config.libraries)?;
         let mut action = ddl.action(&self.action)?.clone();
-        let wait = Wait::of(self)?;
+        let wait = Wait::of(self, settings)?;
         if let Some(wait) = wait {
             action = wait.work.with_result_outputs(action);
         }
@@ -158,6 +163,8 @@ impl ReqArgs {
             batch: &self.batch,
             limit: plan.limit,
             stop_at,
+            stops_by_default: self.stops_by_default(plan),
+            rules: Some(self.rules()),
             acting: if plan.wait.is_some() { Acting::Followed(None) } else { Acting::Action },
             is_stored: self.agent != UNSTORED_AGENT,
             is_harmless: changes_nothing(&self.agent, &self.action),
@@ -194,8 +201,7 @@ impl ReqArgs {
         method: &DiscoveryMethod,
         client: &Client,
     ) -> Result<Work, CommandError> {
-        let pairs = self.inputs.iter().filter_map(|pair| pair.split_once('='));
-        let given: BTreeSet<_> = pairs.map(|(name, _)| name.to_lowercase()).collect();
+        let given = self.given_inputs();
         let mut compared = plan.data.clone();
         compared.retain(|name, _| given.contains(name));
         let name = if plan.wait.is_some() { Work::followed_request } else { Work::request };
@@ -205,6 +211,12 @@ impl ReqArgs {
             inputs: Inputs { compared: compared.into(), all: plan.data.clone().into() },
             has_secrets: false,
         })
+    }
+
+    /// Returns the names of the inputs on the command line.
+    pub(super) fn given_inputs(&self) -> BTreeSet<String> {
+        let pairs = self.inputs.iter().filter_map(|pair| pair.split_once('='));
+        pairs.map(|(name, _)| name.to_lowercase()).collect()
     }
 
     /// Adds the found nodes to the job. Removes the listed ones that cannot get the request, and returns
@@ -310,11 +322,12 @@ impl ReqArgs {
         }
         results.stats.discovered += absent.len();
         results.stats.no_responses.extend(absent.iter().map(ToString::to_string));
-        self.print(
-            Report { action: &plan.action, view: &plan.view, results: &results, found, absent },
-            session,
-        )
-        .await
+        let warning = Box::pin(self.check_logs(plan, &nodes, &mut results, session)).await;
+        let report =
+            Report { action: &plan.action, view: &plan.view, results: &results, found, absent };
+        let verdict = self.print(report, session).await?;
+        warning.iter().for_each(|warning| session.console.warn(warning));
+        Ok(verdict)
     }
 
     fn recipients(&self, found: &Found) -> Recipients {
@@ -329,7 +342,12 @@ impl ReqArgs {
         }
     }
 
-    fn call<'a>(&self, plan: &'a Plan, nodes: Option<&'a [Identity]>, client: &Client) -> Call<'a> {
+    pub(super) fn call<'a>(
+        &self,
+        plan: &'a Plan,
+        nodes: Option<&'a [Identity]>,
+        client: &Client,
+    ) -> Call<'a> {
         Call {
             ddl: &plan.ddl,
             action: &plan.action.name,
@@ -337,19 +355,37 @@ impl ReqArgs {
             collective: &plan.wanted.collective,
             nodes,
             batches: self.batch.batches(client),
+            judges_outputs: !self.is_question(plan, &client.job),
             timeout: self.reply_timeout(plan, client),
         }
     }
 
+    fn rules(&self) -> &'static ActionRules {
+        ActionRules::of(&self.agent, &self.action)
+    }
+
+    /// Returns true if `--show-if` tests the output that would otherwise show a failure, such as an exit code.
+    /// In a job or a rollout, it only selects what is shown.
+    fn is_question(&self, plan: &Plan, job: &Job) -> bool {
+        let is_tested = |output| show_if::tests_output(&plan.view.conditions, output);
+        self.rules().answer_output.is_some_and(is_tested)
+            && !job.has_user_chosen_name()
+            && self.batch.stop_at.is_none()
+    }
+
+    /// Returns true if the command learns whether a change has worked, and so stops its batches if most nodes
+    /// fail. Other actions also fail on nodes that need no change, and a `noop` run is meant to find failures.
+    fn stops_by_default(&self, plan: &Plan) -> bool {
+        let is_noop = plan.data.get("noop").is_some_and(|is_noop| *is_noop == true);
+        (plan.wait.is_some() || self.rules().judges_outputs()) && !is_noop
+    }
+
     pub(super) fn reply_timeout(&self, plan: &Plan, client: &Client) -> Duration {
         let declared = plan.ddl.timeout();
-        let needed = match (plan.wait, followed_work(&self.agent, &self.action)) {
-            (Some(wait), _) => wait.work.reply_time(declared, &plan.data, wait.limits),
+        let needed = match plan.wait {
+            Some(wait) => wait.work.reply_time(declared, &plan.data, wait.limits),
             // The inputs may give a node more time than its agent declares.
-            (None, Some(work)) => {
-                work.reply_time(declared, &plan.data, RunLimits::default()).max(declared)
-            }
-            (None, None) => declared,
+            None => self.rules().reply_time(declared, &plan.data, declared).max(declared),
         };
         self.timeout.unwrap_or(self.listen_time(client).saturating_add(needed))
     }

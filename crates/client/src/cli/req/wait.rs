@@ -5,6 +5,7 @@ mod screen;
 
 use std::collections::BTreeMap;
 
+use antiphon_playbook::ActionRules;
 use antiphon_wire::Identity;
 
 use self::screen::{Reader, Screen};
@@ -15,12 +16,12 @@ use crate::cli::job::ChosenNodes;
 use crate::cli::session::Session;
 use crate::cli::{CommandError, Verdict};
 use crate::client::Client;
-use crate::job::{Job, JobError, NodeResult, State};
+use crate::job::{Job, JobError, JobSettings, NodeResult, State, StopAt, Work};
 use crate::last_lines::LastLines;
 use crate::puppet_run::FailureDetails;
 use crate::rollout::{
-    Change, Driver, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, StopAt,
-    Window, followed_work,
+    Change, Driver, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, Window,
+    followed_work,
 };
 
 pub(super) const WAIT: &str = "--wait";
@@ -33,17 +34,25 @@ pub(super) struct Wait {
 }
 
 impl Wait {
-    /// Returns `None` without `--wait`.
-    pub(super) fn of(request: &ReqArgs) -> Result<Option<Self>, CommandError> {
-        if !request.wait {
-            return Ok(None);
-        }
+    /// Returns `None` if the command does not follow the work.
+    pub(super) fn of(
+        request: &ReqArgs,
+        settings: Option<&JobSettings>,
+    ) -> Result<Option<Self>, CommandError> {
         let ReqArgs { agent, action, .. } = request;
-        let Some(work) = followed_work(agent, action) else {
-            let problem = format!(
-                "works only with puppet runonce, shell start and shell run, not with {agent} {action}"
-            );
+        let work = followed_work(agent, action);
+        if request.wait && work.is_none() {
+            let followed = ActionRules::followed_actions(' ');
+            let problem = format!("works only with {followed}, not with {agent} {action}");
             return Err(CommandError::Option { option: WAIT, problem });
+        }
+        let Some(work) = work.filter(|work| request.wait || is_implied(request, *work, settings))
+        else {
+            let start = request.start_timeout.map(|_| "--start-timeout");
+            return match start.or(request.run_timeout.map(|_| "--run-timeout")) {
+                Some(needing) => Err(CommandError::Needs { needing, missing: WAIT }),
+                None => Ok(None),
+            };
         };
         if request.start_timeout.is_some() && !work.has_start_limit() {
             let problem =
@@ -56,6 +65,18 @@ impl Wait {
             end: request.run_timeout.unwrap_or(default.end),
         };
         Ok(Some(Self { work, limits }))
+    }
+}
+
+/// Returns true if a command follows its work although it lacks `--wait`.
+fn is_implied(request: &ReqArgs, work: &dyn FollowedWork, settings: Option<&JobSettings>) -> bool {
+    if request.reply_to.is_some() {
+        return false;
+    }
+    match settings.and_then(JobSettings::stored_action) {
+        // A job continues as it began, because "done" must mean the same for all of its nodes.
+        Some(stored) => stored == Work::followed_request(&request.agent, &request.action),
+        None => request.batch.stop_at.is_some() && work.rules().runs_in_background(),
     }
 }
 
@@ -125,10 +146,9 @@ impl ReqArgs {
     ) -> Settings {
         // The window counts the silent nodes itself, because it may still learn that they have succeeded.
         let followed_again = earlier.iter().filter(|start| start.is_silent).count();
-        let stop_at = client.job.allowed_failures().map(|allowed| StopAt {
-            allowed,
-            earlier: client.job.failures().saturating_sub(followed_again),
-        });
+        let stop_at = client.job.stop_at();
+        let stop_at = stop_at
+            .map(|stop| StopAt { earlier: stop.earlier.saturating_sub(followed_again), ..stop });
         Settings {
             work: wait.work,
             inputs: plan.data.clone(),

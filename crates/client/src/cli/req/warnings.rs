@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use antiphon_playbook::ActionRules;
+
 use super::ReqArgs;
-use crate::cli::session::Session;
 use crate::console::Console;
 use crate::ddl::{Action, load};
 use crate::rollout::followed_work;
@@ -41,21 +42,18 @@ pub(super) fn before_request(request: &ReqArgs, libraries: &[PathBuf], console: 
     }
 }
 
-/// Notes at a terminal that `--stop-at` will not stop a shell command that fails, because `--wait` is missing.
-pub(super) fn before_sending(request: &ReqArgs, session: &mut Session<'_>) {
-    let work = followed_work(&request.agent, &request.action);
-    if let Some(note) = work.and_then(|work| work.notes_without_wait().with_stop_at)
-        && session.console.progress
-        && request.batch.stop_at.is_some()
-    {
-        session.note(note);
+/// Warns that `--stop-at` will not notice failed work, in a job that does not follow it.
+pub(super) fn before_sending(request: &ReqArgs, console: &mut Console) {
+    let rules = ActionRules::of(&request.agent, &request.action);
+    if request.batch.stop_at.is_some() && rules.runs_in_background() {
+        console.warn("--stop-at cannot see failed work, because this job began without --wait");
     }
 }
 
 /// Notes at a terminal that the replies do not show how the work ends, because `--wait` is missing.
 pub(super) fn after_replies(request: &ReqArgs, console: &mut Console) {
     let work = followed_work(&request.agent, &request.action);
-    if let Some(note) = work.and_then(|work| work.notes_without_wait().after_replies)
+    if let Some(note) = work.and_then(|work| work.note_without_wait())
         && console.progress
         && request.reply_to.is_none()
     {

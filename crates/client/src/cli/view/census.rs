@@ -58,7 +58,7 @@ impl Fleet<'_> {
         match &self.replies {
             Replies::Action(results) => {
                 let failed = results.replies.iter().filter(|reply| {
-                    !reply.status.is_ok()
+                    !results.has_succeeded(reply)
                         && matches!(status_of_failure(reply, results), Status::Failed(_))
                 });
                 failed.map(|reply| reply.sender.as_str()).collect()

@@ -1,5 +1,6 @@
 //! Parses the JSON or YAML of a list within limits, and without losing a key that occurs twice.
 
+mod outputs;
 mod pieces;
 
 use std::cell::Cell;
@@ -10,6 +11,7 @@ use antiphon_text::{Yaml, YamlError, YamlLimits, YamlNode, yaml_documents_within
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
+use self::outputs::JudgedOutputs;
 pub(super) use self::pieces::visit;
 use super::row::Label;
 use super::too_many_names;
@@ -246,10 +248,12 @@ impl<'de> Visitor<'de> for Bounded<'_> {
         while let Some(key) = entries.next_key::<String>()? {
             // Many APIs put their whole list under `data`.
             let is_payload = is_outermost && key == "data";
-            let value = if SKIPPED.contains(&key.as_str()) && !is_payload {
-                entries.next_value::<IgnoredAny>().map(|_| Value::Null)?
-            } else {
+            let value = if is_payload || !SKIPPED.contains(&key.as_str()) {
                 entries.next_value_seed(self)?
+            } else if key == "data" {
+                entries.next_value_seed(JudgedOutputs)?
+            } else {
+                entries.next_value::<IgnoredAny>().map(|_| Value::Null)?
             };
             if fields.contains_key(&key) && holds_names(&key, value.is_array() || value.is_object())
             {

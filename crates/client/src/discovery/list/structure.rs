@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use antiphon_playbook::ActionRules;
 use serde_json::{Map, Value};
 
 use super::documents::{self, Part};
@@ -174,7 +175,7 @@ fn add_object(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
         let silent = stats.and_then(|stats| stats.get("no_responses")?.as_array());
         names.silent.extend(silent.into_iter().flatten().filter_map(Value::as_str).map(Into::into));
         let add_one = |reply: &Value| match reply {
-            Value::Object(reply) => add_reply(reply, is_selection, names),
+            Value::Object(reply) => add_reply(reply, fields, names),
             other @ (Value::Null
             | Value::Bool(_)
             | Value::Number(_)
@@ -185,7 +186,8 @@ fn add_object(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
     }
     let has_list = lists(fields).next().is_some();
     if !has_list && fields.contains_key("statuscode") {
-        return add_reply(fields, false, names);
+        // `mco` prints a list of replies, each with its agent and action.
+        return add_reply(fields, fields, names);
     }
     match names.purpose {
         Purpose::Ask if has_list => add_only_list(lists(fields), names),
@@ -204,16 +206,25 @@ fn replies(fields: &Fields) -> Option<(&'static str, &[Value])> {
     Some((key, fields.get(key)?.as_array()?))
 }
 
-/// Adds the node of a reply. A failed one is passed on only if `--show-if` has selected it.
-fn add_reply(fields: &Fields, is_selected: bool, names: &mut Names) -> Result<(), Mistake> {
+/// Adds the node of a reply in a result. A failed one is passed on only if `--show-if` has selected it.
+fn add_reply(fields: &Fields, result: &Fields, names: &mut Names) -> Result<(), Mistake> {
     let (_, name) = name_field(fields).ok_or_else(|| no_name(fields))?;
     match fields.get("state").and_then(Value::as_str) {
         Some(NOT_RUN) if names.purpose == Purpose::Spare => return Ok(()),
         Some(SILENT) => names.silent.push(name.to_owned()),
         Some(_) | None => {}
     }
-    let has_failed = fields.get("statuscode").is_some_and(|code| *code != 0);
+    let has_failed = fields.get("statuscode").is_some_and(|code| *code != 0)
+        || has_failed_by_outputs(fields, result);
+    let is_selected = result.contains_key("show_if");
     Ok(if has_failed && !is_selected { names.add_failed(name) } else { names.add_sender(name) }?)
+}
+
+fn has_failed_by_outputs(reply: &Fields, result: &Fields) -> bool {
+    let text = |key: &str| result.get(key).and_then(Value::as_str).unwrap_or_default();
+    let outputs = reply.get("data").and_then(Value::as_object);
+    let rules = ActionRules::of(text("agent"), text("action"));
+    outputs.is_some_and(|outputs| rules.failure(outputs).is_some())
 }
 
 /// Returns the preferred key with a name, and that name.

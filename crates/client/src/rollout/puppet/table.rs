@@ -3,25 +3,28 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use serde_json::Value;
+
 use super::verdict::is_requested;
 use crate::outputs::WOULD_CHANGE;
-use crate::puppet_run::{EXEC_OUTPUT, FAILURES, RESOURCES, RESOURCES_INCOMPLETE, RunFailure};
-use crate::rollout::result::{NOTE, NodeResults, RESULT, ResultKind, WorkResult};
+use crate::puppet_run::{
+    EXEC_OUTPUT, FAILURES, RESOURCES, RESOURCES_INCOMPLETE, RunFailure, missing_logs_warning,
+};
+use crate::rollout::result::{LOG_ERROR, NOTE, NodeResults, RESULT, ResultKind, WorkResult};
 use crate::rollout::settings::Settings;
 use crate::show_if::{self, Condition, Match};
 use crate::text::some_nodes;
 
-/// The number of nodes that a warning names.
-const NAMED: usize = 3;
 /// The number of nodes that the note about unrequested noop runs names.
 const PENDING_NAMED: usize = 10;
 /// The number of rows that get a whole error as an example. A job keeps one for each row.
 const EXAMPLES_MAX: usize = 3;
 
 /// The outputs of a result besides the common ones, each with its heading.
-pub(super) const OUTPUTS: [(&str, &str); 13] = [
+pub(super) const OUTPUTS: [(&str, &str); 14] = [
     (NOTE, "Note"),
     ("unconfirmed", "Unconfirmed"),
+    (LOG_ERROR, "Reason for the Missing Log"),
     ("later_run", "From a Later Run"),
     ("errors", "Errors"),
     (FAILURES, "Failures"),
@@ -84,17 +87,12 @@ fn error_examples(results: &NodeResults<'_>) -> Vec<String> {
 
 /// Returns the warnings that follow the results.
 pub(super) fn warnings(results: &NodeResults<'_>, _settings: &Settings) -> Vec<String> {
-    Vec::from_iter(missing_logs_warning(results))
-}
-
-/// Returns one warning for all nodes that count as done by their counters alone, if there are any.
-fn missing_logs_warning(results: &NodeResults<'_>) -> Option<String> {
     let unconfirmed =
         results.iter().filter(|(_, result)| result.kind.is_done() && result.is_unconfirmed());
-    let nodes = some_nodes(unconfirmed.map(|(node, _)| node.as_str()), NAMED);
-    (!nodes.is_empty()).then(|| {
-        format!(
-            "success is unconfirmed on {nodes}: the agent returned no log, so Puppet may have applied a cached catalog after a compile error. With --strict, such runs do not count as done"
-        )
-    })
+    let nodes: Vec<_> = unconfirmed
+        .map(|(node, result)| {
+            (node.as_str(), result.outputs.get(LOG_ERROR).and_then(Value::as_str))
+        })
+        .collect();
+    Vec::from_iter(missing_logs_warning(&nodes))
 }

@@ -49,7 +49,7 @@ pub(super) fn judge(reply: &RpcReply, acceptance: AcceptedRun, settings: &Settin
         RunResult::Pending => (ResultKind::Pending, String::new()),
     };
     let notes = [
-        verdict.is_unconfirmed.then(|| "unconfirmed".to_owned()),
+        verdict.is_unconfirmed.then(|| Progress::UNCONFIRMED.to_owned()),
         is_later.then(|| "from a later run".to_owned()),
         verdict.errors.first().filter(|_| kind.is_done()).map(|error| format!("error: {error}")),
     ];

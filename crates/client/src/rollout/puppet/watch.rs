@@ -23,9 +23,9 @@ use serde_json::json;
 
 use super::verdict;
 use crate::job::{Acceptance, AcceptedRun};
-use crate::puppet_run::{AgentStatus, RunSummary, node_clock, without_node};
+use crate::puppet_run::{AgentStatus, LOG_LOST, RunSummary, node_clock, without_node};
 use crate::results::RpcReply;
-use crate::rollout::result::{ResultKind, WorkResult};
+use crate::rollout::result::{LOG_ERROR, ResultKind, WorkResult};
 use crate::rollout::settings::Settings;
 use crate::rollout::watch::{ATTEMPTS, PAUSE_MIN, Poll, PollOutcome, Watch, pause_after};
 
@@ -53,6 +53,8 @@ pub(super) struct RunWatch {
     ignored_lastrun: u64,
     failed_polls: u8,
     failed_summaries: u8,
+    /// The reason why the log could not be fetched.
+    log_error: Option<String>,
 }
 
 impl PuppetPoll {
@@ -76,6 +78,7 @@ impl RunWatch {
             ignored_lastrun: acceptance.initiated_at,
             failed_polls: 0,
             failed_summaries: 0,
+            log_error: None,
         }
     }
 
@@ -149,7 +152,11 @@ impl RunWatch {
                 PollOutcome::Running
             };
         }
-        PollOutcome::Ended(verdict::judge(reply, self.acceptance, settings))
+        let mut result = verdict::judge(reply, self.acceptance, settings);
+        if let Some(error) = self.log_error.take().filter(|_| result.is_unconfirmed()) {
+            result.outputs.insert(LOG_ERROR.to_owned(), error.into());
+        }
+        PollOutcome::Ended(result)
     }
 
     /// Returns the limit that passes next: that for the start, until the run has appeared.
@@ -192,12 +199,13 @@ impl Watch for RunWatch {
         settings: &Settings,
     ) -> PollOutcome {
         if !reply.status.is_ok() {
+            let reason = without_node(reply.reason(), &reply.sender);
             // Many agents fail to load the report that contains the log.
             if self.next == PuppetPoll::SummaryWithLog {
                 self.next = PuppetPoll::Summary;
+                self.log_error = Some(reason);
                 return PollOutcome::PollAgain;
             }
-            let reason = without_node(reply.reason(), &reply.sender);
             return self.on_failure(&format!("was refused: {reason}"), polled_at, settings);
         }
         let last_run = RunSummary(&reply.data).ended_at();
@@ -224,6 +232,7 @@ impl Watch for RunWatch {
         // Trying the two in turn distinguishes that case from a node that is cut off.
         if std::mem::replace(&mut self.next, PuppetPoll::Status) != PuppetPoll::Status {
             self.failed_summaries += 1;
+            self.log_error.get_or_insert_with(|| LOG_LOST.to_owned());
         }
         self.failed_polls = self.failed_polls.saturating_add(1);
         let is_lost = self.failed_polls >= ATTEMPTS;

@@ -1,4 +1,4 @@
-//! Turns the end of a command into a result. Pure.
+//! Turns the end of a command of `shell start` into a result. Pure.
 
 use serde_json::{Map, Value};
 
@@ -8,12 +8,8 @@ use crate::rollout::result::{ResultKind, WorkResult};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exit {
     Code(i64),
-    /// The agent has ended the command after its `timeout`.
-    TimedOut,
     /// The signal with this number has ended the command.
     Signal(i64),
-    /// The agent reports no exit code.
-    Killed,
 }
 
 /// Returns the result of a command. `outputs` has what the agent has reported, such as `stderr`.
@@ -22,8 +18,6 @@ pub(super) fn judge(exit: Exit, outputs: Map<String, Value>) -> WorkResult {
         Exit::Code(0) => (ResultKind::Succeeded, String::new()),
         Exit::Code(code) => (ResultKind::Failed, format!("exit code {code}")),
         Exit::Signal(signal) => (ResultKind::Failed, format!("ended by signal {signal}")),
-        Exit::TimedOut => (ResultKind::Failed, "the command timed out".to_owned()),
-        Exit::Killed => (ResultKind::Failed, "the command was killed".to_owned()),
     };
     WorkResult { outputs, ..WorkResult::new(kind, message) }
 }

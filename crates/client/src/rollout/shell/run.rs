@@ -2,19 +2,17 @@
 
 use std::time::Duration;
 
+use antiphon_playbook::{ActionRules, timeout_input};
 use serde_json::{Map, Value};
 
-use super::exit::{self, Exit};
 use crate::puppet_run::without_node;
 use crate::results::RpcReply;
 use crate::rollout::result::{NO_REPLY, NodeResults, ResultKind, WorkResult};
-use crate::rollout::settings::{RunLimits, Settings};
-use crate::rollout::work::{FollowedWork, NotesWithoutWait, StartOutcome};
+use crate::rollout::settings::Settings;
+use crate::rollout::work::{FollowedWork, StartOutcome};
 
 /// The longest time that a command can take on Choria's nodes, which drop a reply after 180 s.
 const TIME_MAX: Duration = Duration::from_secs(170);
-/// The time that an agent needs to end a command after its timeout, and to reply.
-const ENDING: Duration = Duration::from_secs(10);
 /// The beginning of the status message with which Choria replies instead of invalid UTF-8.
 const UNDECODABLE: &str = "Cannot decode output";
 
@@ -23,24 +21,12 @@ const UNDECODABLE: &str = "Cannot decode output";
 pub(in crate::rollout) struct ShellRun;
 
 impl FollowedWork for ShellRun {
-    fn runs_in_background(&self) -> bool {
-        false
-    }
-
-    fn reply_time(
-        &self,
-        declared: Duration,
-        inputs: &Map<String, Value>,
-        limits: RunLimits,
-    ) -> Duration {
-        match timeout(inputs) {
-            Some(timeout) => declared.max(timeout.saturating_add(ENDING)),
-            None => declared.min(limits.end),
-        }
+    fn rules(&self) -> &'static ActionRules {
+        ActionRules::of("shell", "run")
     }
 
     fn time_limit(&self, settings: &Settings) -> Duration {
-        timeout(&settings.inputs).unwrap_or(settings.limits.end)
+        timeout_input(&settings.inputs).unwrap_or(settings.limits.end)
     }
 
     fn read_start_reply(&self, reply: &RpcReply, _: &Settings) -> StartOutcome {
@@ -55,13 +41,11 @@ impl FollowedWork for ShellRun {
             };
             return StartOutcome::Ended(WorkResult { outputs, ..WorkResult::new(kind, reason) });
         }
-        let output = |name: &str| reply.data.get(name).unwrap_or(&Value::Null);
-        let exit = if *output("success") == false {
-            Exit::TimedOut
-        } else {
-            output("exitcode").as_i64().map_or(Exit::Killed, Exit::Code)
+        let result = match self.rules().failure(&outputs) {
+            Some(reason) => WorkResult::new(ResultKind::Failed, reason),
+            None => WorkResult::new(ResultKind::Succeeded, ""),
         };
-        StartOutcome::Ended(exit::judge(exit, outputs))
+        StartOutcome::Ended(WorkResult { outputs, ..result })
     }
 
     fn result_kinds(&self) -> &'static [ResultKind] {
@@ -79,22 +63,11 @@ impl FollowedWork for ShellRun {
     }
 
     fn advice_on_inputs(&self, inputs: &Map<String, Value>) -> Option<String> {
-        timeout(inputs).filter(|timeout| *timeout > TIME_MAX).map(|_| {
+        timeout_input(inputs).filter(|timeout| *timeout > TIME_MAX).map(|_| {
             format!(
                 "Choria's nodes cannot report the result of a command that takes more than {} seconds. For such a command, use shell start --wait",
                 TIME_MAX.as_secs()
             )
         })
     }
-
-    fn notes_without_wait(&self) -> NotesWithoutWait {
-        let note = "without --wait, --stop-at ignores the command's exit code";
-        NotesWithoutWait { with_stop_at: Some(note), after_replies: None }
-    }
-}
-
-/// Returns the time after which the agent ends the command, if the inputs have one.
-fn timeout(inputs: &Map<String, Value>) -> Option<Duration> {
-    let seconds = inputs.get("timeout")?.as_f64().filter(|seconds| *seconds > 0.0)?;
-    Duration::try_from_secs_f64(seconds).ok()
 }

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use serde_json::{Map, Value};
+use antiphon_playbook::ActionRules;
+use serde_json::Value;
 
 use super::watch::CommandWatch;
 use crate::ddl::Action;
@@ -10,12 +11,10 @@ use crate::job::Acceptance;
 use crate::puppet_run::without_node;
 use crate::results::{RpcReply, Status};
 use crate::rollout::result::{NOTE, ResultKind, WorkResult};
-use crate::rollout::settings::{RunLimits, Settings};
+use crate::rollout::settings::Settings;
 use crate::rollout::watch::Watch;
-use crate::rollout::work::{FollowedWork, NotesWithoutWait, StartOutcome, add_outputs};
+use crate::rollout::work::{FollowedWork, StartOutcome, add_outputs};
 
-/// The time that the agent needs for a reply. Its description declares the three minutes of `run`.
-const REPLY_TIME: Duration = Duration::from_secs(20);
 /// The longest handle that the agent's `status` accepts.
 const HANDLE_BYTES_MAX: usize = 36;
 /// The outputs of a result besides the handle and the common ones, each with its heading.
@@ -27,12 +26,8 @@ const OUTPUTS: [(&str, &str); 4] =
 pub(in crate::rollout) struct ShellStart;
 
 impl FollowedWork for ShellStart {
-    fn runs_in_background(&self) -> bool {
-        true
-    }
-
-    fn reply_time(&self, declared: Duration, _: &Map<String, Value>, _: RunLimits) -> Duration {
-        declared.min(REPLY_TIME)
+    fn rules(&self) -> &'static ActionRules {
+        ActionRules::of("shell", "start")
     }
 
     fn time_limit(&self, settings: &Settings) -> Duration {
@@ -74,8 +69,7 @@ impl FollowedWork for ShellStart {
         add_outputs(action, &OUTPUTS);
     }
 
-    fn notes_without_wait(&self) -> NotesWithoutWait {
-        let note = "the command was only started. With --wait, you would see how it ends";
-        NotesWithoutWait { with_stop_at: None, after_replies: Some(note) }
+    fn note_without_wait(&self) -> Option<&'static str> {
+        Some("the command was only started. With --wait, you would see how it ends")
     }
 }

@@ -7,7 +7,10 @@ fn names(names: &[&str]) -> Vec<Identity> {
 }
 
 fn stopping_at_first_failure(slots: usize) -> Settings {
-    Settings { stop_at: Some(StopAt { allowed: 0, earlier: 0 }), ..settings(Some(slots)) }
+    Settings {
+        stop_at: Some(StopAt { allowed: 0, earlier: 0, earlier_successes: None }),
+        ..settings(Some(slots))
+    }
 }
 
 /// Runs Puppet on nodes that are online whenever `is_online` is true. Returns the starts, and the end.

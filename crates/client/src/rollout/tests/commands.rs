@@ -291,7 +291,11 @@ fn run_with_undecodable_output_holds_no_slot_in_a_later_command() {
 #[test]
 fn client_waits_for_the_reply_to_a_run_with_a_long_timeout() {
     let time = |inputs: Value| {
-        ShellRun.reply_time(180 * SECOND, inputs.as_object().unwrap(), RunLimits::default())
+        ShellRun.rules().reply_time(
+            180 * SECOND,
+            inputs.as_object().unwrap(),
+            RunLimits::default().end,
+        )
     };
     assert_eq!(
         [json!({}), json!({"timeout": 5}), json!({"timeout": 600})].map(time),

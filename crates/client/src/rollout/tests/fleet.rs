@@ -148,7 +148,7 @@ impl Fleet {
         let has_failed =
             |it: &&Stored| matches!(it, Stored::Ended(kind) if kind.counts_towards_stop());
         let earlier = self.job.values().filter(has_failed).count();
-        let stop_at = allowed.map(|allowed| StopAt { allowed, earlier });
+        let stop_at = allowed.map(|allowed| StopAt { allowed, earlier, earlier_successes: None });
         let waiting = self.machines.keys().filter(|node| !self.job.contains_key(*node));
         let reply_timeout = if self.kind == Kind::ShellRun { 182 * SECOND } else { 22 * SECOND };
         let settings =

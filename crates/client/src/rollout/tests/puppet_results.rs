@@ -15,7 +15,7 @@ fn follow(recording: &str, inputs: &Value) -> Window {
     (data["applying"], data["enabled"]) = (false.into(), true.into());
     let settings = Settings {
         inputs: inputs.as_object().unwrap().clone(),
-        stop_at: Some(StopAt { allowed: 0, earlier: 0 }),
+        stop_at: Some(StopAt { allowed: 0, earlier: 0, earlier_successes: None }),
         ..settings(Some(1))
     };
     let mut window = Window::new(settings, vec![name("web1"), name("web2")]);

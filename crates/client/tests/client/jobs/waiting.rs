@@ -1,5 +1,6 @@
 //! With `--wait`, a node is done only when its Puppet run or its command has succeeded.
 
+mod compile_errors;
 mod puppet_logs;
 
 use std::fs;
@@ -220,7 +221,7 @@ async fn run_without_a_log_is_marked_and_is_unknown_with_strict() {
     NODES.iter().for_each(|node| with(node, |node| node.lacks_log = true));
 
     let lenient = site.roll_out("").await;
-    assert_eq!(lenient.code(), 0);
+    assert_eq!(lenient.code(), 1);
     assert!(has_row(&lenient, "changed unconfirmed 4"), "{lenient:?}");
     assert_eq!(lenient.err.matches("returned no log").count(), 1);
 
@@ -275,7 +276,7 @@ async fn terminal_shows_each_failure_and_mentions_wait_where_it_is_missing() {
     assert!(followed.err.contains("a: failed: Unknown variable: 'prot'"), "{followed:?}");
     assert!(!followed.err.contains("--wait"));
 
-    for line in ["req shell run command=x --batch 1 --stop-at 0 --np", "req puppet runonce --np"] {
+    for line in ["req shell start command=x --np", "req puppet runonce --np"] {
         assert_eq!(site.watch(line).await.err.matches("--wait").count(), 1, "{line}");
         sleep(60 * SECOND).await;
         let unwatched = site.run_with_options(line).await;
@@ -289,7 +290,7 @@ async fn wait_is_refused_for_other_actions_and_is_part_of_the_job() {
     site.run_with_options("req puppet runonce --job plain --limit 1").await;
 
     for (line, expected) in [
-        ("req puppet status --wait", "only with puppet runonce, shell start and shell run"),
+        ("req puppet status --wait", "only with puppet runonce, shell run and shell start"),
         (
             "req shell run command=x --wait --start-timeout 1m",
             "--start-timeout: applies only to Puppet",

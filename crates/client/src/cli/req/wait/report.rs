@@ -103,7 +103,7 @@ impl ReqArgs {
         for (node, result) in results {
             let reply = result.to_reply(node.as_str(), &self.action, now);
             if !result.kind.is_open() {
-                stats.count(&reply);
+                made.count(&reply);
             }
             made.replies.push(reply);
             made.origins.push(client.regions.origin_of(node.as_str()));
