@@ -26,7 +26,9 @@ fn now(minutes: u64) -> Now {
 }
 
 fn list_at(now: Now) -> NodeList {
-    NodeList::new("eu-1".parse().unwrap(), RETURN_TIME, now)
+    let mut list = NodeList::new("eu-1".parse().unwrap(), RETURN_TIME, now);
+    list.set_offline_node_retention(ONE_DAY);
+    list
 }
 
 fn node<'a>(name: &'a str, collectives: &'a BTreeSet<Collective>) -> FoundNode<'a> {
@@ -227,6 +229,7 @@ fn a_name_is_a_duplicate_while_two_connections_have_it_in_one_collective() {
 }
 
 const DAY: u64 = 24 * 60;
+const ONE_DAY: Duration = Duration::from_secs(DAY * MINUTE);
 
 /// Reads the brokers at this minute, with a wall clock that shows another one.
 fn read_with_clock(list: &mut NodeList, minute: u64, unix: Duration, names: &[&str]) {

@@ -32,6 +32,9 @@ pub struct Settings {
     /// The time for which the region knows an absent node, if it declares one. Since 0.7.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub known_for: Option<Duration>,
+    /// The time that applies if the region declares none. Since 0.11.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub default_known_for: Option<Duration>,
     /// True if the broker connection uses TLS.
     pub broker_tls: bool,
     /// The configured subject on which nodes send replies.
@@ -136,6 +139,7 @@ impl Settings {
 impl From<Config> for Settings {
     /// Takes the settings of the state machine. Those of its drivers are left empty.
     fn from(config: Config) -> Self {
+        let default_known_for = config.default_known_for();
         Self {
             reply_subject: config.reply_template,
             reply_subjects: config.reply_subjects,
@@ -145,6 +149,7 @@ impl From<Config> for Settings {
             seeds: config.seeds.iter().map(ToString::to_string).collect(),
             may_lose_percent: config.may_lose_percent,
             known_for: config.declared_known_for,
+            default_known_for: Some(default_known_for),
             peers: config.peers,
             reach: config.reach,
             costs: config.costs,

@@ -243,11 +243,15 @@ fn loss_shares(evidence: &Evidence) -> Outcome {
 }
 
 fn known_times(evidence: &Evidence) -> Outcome {
+    /// The default of the gateways up to 0.10.0, whose reports do not contain it.
+    const UNREPORTED_DEFAULT: std::time::Duration = std::time::Duration::from_secs(86_400);
     let mut findings = Vec::new();
     for (region, reports) in evidence.by_region() {
         let mut values = BTreeMap::new();
         for report in reports {
-            let time = report.daemon.settings.known_for.unwrap_or(antiphon_core::KNOWN_FOR_DEFAULT);
+            let settings = &report.daemon.settings;
+            let time =
+                settings.known_for.or(settings.default_known_for).unwrap_or(UNREPORTED_DEFAULT);
             values.entry(time).or_insert(&report.core.gateway);
         }
         if values.len() > 1 {

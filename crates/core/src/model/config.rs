@@ -15,7 +15,7 @@ use crate::model::{
     frame::OriginKey,
     id::{Endpoint, GatewayId, Incarnation, RegionId},
     node_event::NodeEventsConfig,
-    node_summary::KNOWN_FOR_DEFAULT,
+    node_summary::{KNOWN_FOR_DEFAULT, KNOWN_FOR_IF_DISPOSABLE},
     policy::Rate,
     regions::{ListSettings, SignedEntry},
     release::Release,
@@ -199,7 +199,13 @@ impl Config {
     /// replied.
     #[must_use]
     pub fn known_for(&self) -> Duration {
-        self.declared_known_for.unwrap_or(KNOWN_FOR_DEFAULT)
+        self.declared_known_for.unwrap_or(self.default_known_for())
+    }
+
+    /// Returns the value of [`Self::known_for`] for a region that declares none.
+    #[must_use]
+    pub fn default_known_for(&self) -> Duration {
+        if self.may_lose_percent == Some(100) { KNOWN_FOR_IF_DISPOSABLE } else { KNOWN_FOR_DEFAULT }
     }
 }
 

@@ -8,8 +8,10 @@ use antiphon_wire::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The default of [`crate::Config::known_for`].
-pub const KNOWN_FOR_DEFAULT: Duration = Duration::from_secs(86_400);
+/// The default of [`crate::Config::known_for`], which is as long as a job lasts by default.
+pub const KNOWN_FOR_DEFAULT: Duration = Duration::from_secs(7 * 86_400);
+/// The default in a region that may lose all its nodes, because most of its offline nodes never return.
+pub(crate) const KNOWN_FOR_IF_DISPOSABLE: Duration = Duration::from_secs(86_400);
 /// Limit on [`crate::Config::known_for`]. The list remembers no node for longer.
 pub const KNOWN_FOR_MAX: Duration = Duration::from_secs(30 * 86_400);
 

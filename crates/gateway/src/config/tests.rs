@@ -230,10 +230,23 @@ fn optional_settings_are_read() {
 }
 
 #[test]
+fn nodes_are_known_for_a_week_unless_the_region_may_lose_all() {
+    let authority = authority();
+    for (keys, days) in [
+        ("", 7),
+        ("may_lose = '99%'", 7),
+        ("may_lose = '100%'", 1),
+        ("may_lose = '100%'\nknown_for = '3d'", 3),
+    ] {
+        let config = check_text(&authority, &format!("{SMALLEST}[nodes]\n{keys}\n")).unwrap();
+        assert_eq!(config.known_for().as_secs(), days * 86_400, "{keys}");
+    }
+}
+
+#[test]
 fn time_for_which_nodes_are_known_is_at_most_that_of_the_list() {
     let authority = authority();
     let text = |time: &str| format!("{SMALLEST}[nodes]\nknown_for = \"{time}\"\n");
-    assert_eq!(check_text(&authority, SMALLEST).unwrap().known_for().as_secs(), 86_400);
     assert_eq!(check_text(&authority, &text("30d")).unwrap().known_for().as_secs(), 30 * 86_400);
     for time in ["31d", "0s", "5ms"] {
         assert_problem(&problems(&authority, &text(time)), "nodes.known_for: must be");

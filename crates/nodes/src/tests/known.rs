@@ -1,6 +1,5 @@
 //! The time for which absent nodes are known, and their dismissal by name.
 
-use antiphon_core::KNOWN_FOR_DEFAULT;
 use antiphon_wire::reach::Scope;
 
 use super::*;
@@ -56,7 +55,7 @@ fn absent_node_is_known_for_the_declared_time() {
     assert_eq!(missed(&list, 3 * DAY).len(), 0);
     let revision = list.summary_revision();
 
-    list.set_offline_node_retention(KNOWN_FOR_DEFAULT * 7);
+    list.set_offline_node_retention(ONE_DAY * 7);
 
     assert_ne!(list.summary_revision(), revision, "the driver must fetch the summary again");
     assert_eq!(list.summary(now(3 * DAY)).unwrap().vanished, 2);
@@ -66,10 +65,10 @@ fn absent_node_is_known_for_the_declared_time() {
 #[test]
 fn operators_see_the_nodes_that_are_still_known() {
     let mut list = list_with_absent_nodes();
-    list.set_offline_node_retention(KNOWN_FOR_DEFAULT * 7);
+    list.set_offline_node_retention(ONE_DAY * 7);
 
     for (with_known, count) in [(false, 1), (true, 3)] {
-        let of_today = NodesQuery::seen_within(KNOWN_FOR_DEFAULT, at(3 * DAY));
+        let of_today = NodesQuery::seen_within(ONE_DAY, at(3 * DAY));
         let page = list.page(&NodesQuery { with_known, ..of_today }, now(3 * DAY));
         assert_eq!(page.nodes.len(), count);
     }

@@ -426,7 +426,7 @@ fn pages_of_names_show_each_absent_node_once() {
 }
 
 #[test]
-fn nodes_of_a_server_that_stays_unread_are_known_for_a_day_unless_dismissed() {
+fn nodes_of_a_server_that_stays_unread_are_known_for_a_week_unless_dismissed() {
     let [mut waiting, mut dismissing] = [cluster(), cluster()].map(|mut region| {
         region.stop(2);
         region.run(60);
@@ -435,7 +435,7 @@ fn nodes_of_a_server_that_stays_unread_are_known_for_a_day_unless_dismissed() {
         region
     });
 
-    waiting.second += 86_400;
+    waiting.second += 7 * 86_400;
     waiting.run(2);
     assert_eq!(dismissing.agreed(NodeList::dismiss_absent), ["c"]);
 

@@ -4,7 +4,6 @@ use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use antiphon_admin::{Report, nodes::NodesQuery};
 use antiphon_client::config::ConfigError;
-use antiphon_core::KNOWN_FOR_DEFAULT;
 
 use super::{ReportFormat, check_region};
 use crate::{
@@ -20,6 +19,9 @@ use crate::{
         nodes::{FabricNodes, query},
     },
 };
+
+/// The default of `--since`. Each region adds the nodes that it remembers for longer.
+const SINCE_DEFAULT: Duration = Duration::from_secs(86_400);
 
 /// The arguments of `antiphon nodes`.
 #[derive(Clone, Debug, clap::Args)]
@@ -55,7 +57,7 @@ impl Args {
         let mut asked = self.admin.connect().await?;
         let report = asked.report().await?;
         check_region(&report, self.pick.region())?;
-        let recent = NodesQuery::seen_within(self.since.unwrap_or(KNOWN_FOR_DEFAULT), report.at);
+        let recent = NodesQuery::seen_within(self.since.unwrap_or(SINCE_DEFAULT), report.at);
         let wanted = NodesQuery { with_known: self.since.is_none(), ..recent };
         let region = self.pick.region();
         let mut found = query(&asked, &report.core, region, &wanted, self.timeout).await?;

@@ -55,9 +55,9 @@ fn node_that_has_answered_is_expected_unless_it_has_stopped() {
 }
 
 #[test]
-fn node_that_has_answered_is_expected_for_a_day() {
+fn node_that_has_answered_is_expected_for_a_week() {
     let (mut bench, ..) = answered();
-    for (hours, expected) in [(23, Nodes::Present), (1, Nodes::Unknown)] {
+    for (hours, expected) in [(7 * 24 - 1, Nodes::Present), (1, Nodes::Unknown)] {
         bench.wait(hours * 3600);
         assert_eq!(nodes(&mut bench, "eu"), expected);
     }
