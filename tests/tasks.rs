@@ -50,6 +50,7 @@ async fn tasks(server: &NatsServer, line: &str) -> (ExitCode, String, String) {
         style: Style::Plain,
         progress: false,
         stop: CancellationToken::new(),
+        owes_result: false,
     };
     let config = server.file("client.toml").display().to_string();
     let words = line.split(' ').chain(["--config", &config]);

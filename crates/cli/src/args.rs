@@ -6,6 +6,7 @@ pub mod exit_codes;
 mod groups;
 mod headings;
 mod slips;
+pub(crate) mod unparsed;
 
 use std::ffi::OsString;
 

@@ -50,9 +50,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>, commit: Option<&str>) -> E
             return run_link(arguments);
         }
     }
-    let cli = match args::Cli::read(args, Contexts::chosen()) {
+    let cli = match args::Cli::read(&args, Contexts::chosen()) {
         Ok(cli) => cli,
-        Err(error) => return explain_usage(&error).into(),
+        Err(error) => return explain_usage(&error, &args).into(),
     };
     let result = run::run(cli, commit);
     source::admin::ssh::log_out();
@@ -63,7 +63,11 @@ pub fn main(args: impl IntoIterator<Item = OsString>, commit: Option<&str>) -> E
 }
 
 /// Prints the requested help, or the error in the command line.
-fn explain_usage(error: &clap::Error) -> Exit {
+fn explain_usage(error: &clap::Error, typed: &[OsString]) -> Exit {
+    if let Some(result) = args::unparsed::result_for(error, typed) {
+        // The exit code already reports a failure.
+        output::screen::print(&result).ok();
+    }
     let wrong = error.use_stderr();
     if error.print().is_err() || wrong { Exit::Usage } else { Exit::Good }
 }

@@ -9,6 +9,7 @@ mod discovery;
 mod end;
 mod error;
 mod facts;
+mod failed_result;
 mod find;
 mod job;
 mod jobs;
@@ -33,6 +34,7 @@ use std::process::ExitCode;
 pub use discovery::DiscoveryArgs;
 pub use error::CommandError;
 pub use facts::FactsArgs;
+pub use failed_result::failed_result;
 pub use find::FindArgs;
 pub use jobs::{DismissArgs, JobArgs, JobDocument, JobsArgs, JobsCommand, JobsDocument, RetryArgs};
 pub use link::{LINK_NAME, answer_choria, run_link};
@@ -169,8 +171,13 @@ async fn prepare_action(
 /// Prints the error, if there is one, and returns the exit code.
 fn conclude(result: Result<Exit, CommandError>, console: &mut Console) -> ExitCode {
     let code = result.map(Exit::code).unwrap_or_else(|error| {
+        let message = one_line(&error);
         if !error.is_quiet() {
-            console.say(&format!("error: {}", one_line(&error)));
+            console.say(&format!("error: {message}"));
+        }
+        if console.owes_result {
+            // The exit code already reports a failure.
+            console.print(&failed_result(&message)).ok();
         }
         error.code()
     });

@@ -28,6 +28,8 @@ pub struct Console {
     pub progress: bool,
     /// Cancelled when the user interrupts the command.
     pub stop: CancellationToken,
+    /// True if the next command in a pipe may expect a JSON result, and nothing has been printed yet.
+    pub owes_result: bool,
 }
 
 impl Console {
@@ -47,11 +49,13 @@ impl Console {
             style: if coloured { Style::Colour } else { Style::Plain },
             progress: io::stderr().is_terminal(),
             stop,
+            owes_result: false,
         }
     }
 
     /// Writes results and flushes the stream.
     pub fn print(&mut self, text: &str) -> io::Result<()> {
+        self.owes_result &= text.is_empty();
         self.out.write_all(text.as_bytes())?;
         self.out.flush()
     }

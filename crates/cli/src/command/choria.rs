@@ -59,6 +59,19 @@ impl Ask {
             Self::Playbook(_) | Self::Tasks(_) | Self::Jobs(_) => None,
         }
     }
+
+    /// Returns true if the command prints a JSON result, which the next command in a pipe may read.
+    fn prints_json_result(&self) -> bool {
+        match self {
+            Self::Ping(args) => args.format.is_json(),
+            Self::Find(args) => args.format.is_json(),
+            Self::Req(args) => args.format.is_json(),
+            Self::Facts(args) => args.format.is_json(),
+            Self::Tasks(TasksCommand::Run(args)) => args.format.is_json(),
+            Self::Tasks(TasksCommand::Status(args)) => args.format.is_json(),
+            Self::Playbook(_) | Self::Tasks(_) | Self::Jobs(_) => false,
+        }
+    }
 }
 
 /// Returns the arguments for a gateway of the client's fabric: the lab's, or that of the saved
@@ -112,7 +125,8 @@ pub fn run(ask: Ask, mut environment: Environment) -> Result<ExitCode, Failure> 
     let asked = async {
         ssh::leave_to_command(SignalKind::interrupt());
         ssh::leave_to_command(SignalKind::terminate());
-        let mut console = Console::of_process();
+        let mut console =
+            Console { owes_result: ask.prints_json_result(), ..Console::of_process() };
         match ask {
             Ask::Ping(args) => {
                 let expected = expected_regions(admin, &gateways);

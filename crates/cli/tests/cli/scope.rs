@@ -99,6 +99,37 @@ fn direct_pipe_without_a_list_stops_an_action() {
 }
 
 #[test]
+fn failed_command_stops_the_script_that_reads_its_result() {
+    for (failing, error) in [
+        ("req puppet statsu -I a -j", "statsu"),
+        ("req puppet status --jbo x -j", "unexpected argument '--jbo'"),
+        ("req puppet -o json", "the action is missing"),
+        ("rek puppet status -j", "unrecognized subcommand"),
+        ("find -F os --json", "os"),
+        ("ping --config absent.conf -j", "absent.conf"),
+        ("facts -j", "<FACT>"),
+        ("tasks run no::such --modules . -j", "no::such"),
+    ] {
+        let result = output_of(&format!("\"$A\" {failing} 2>/dev/null"));
+        let result: serde_json::Value = serde_json::from_str(&result).expect(failing);
+        assert!(result["error"].as_str().unwrap().contains(error), "{failing}: {result}");
+
+        let script = format!("\"$A\" {failing} 2>/dev/null | {{ \"$A\" find; true; }}");
+        assert_stops(&script, "it is the output of a command that has failed");
+    }
+}
+
+#[test]
+fn failed_command_prints_no_result_unless_it_owes_one() {
+    for failing in
+        ["req puppet statsu", "req a b --jbo", "jobs show none -j", "status --jbo -o json"]
+    {
+        assert_eq!(output_of(&format!("\"$A\" {failing} 2>/dev/null")), "", "{failing}");
+    }
+    assert_eq!(output_of("echo [] > list; \"$A\" find --nodes list -j 2>/dev/null"), "[]\n");
+}
+
+#[test]
 fn redirected_list_of_any_format_stops_an_action() {
     let request = "\"$A\" req puppet disable";
     for (list, message) in [

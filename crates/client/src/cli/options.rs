@@ -255,6 +255,11 @@ pub enum Format {
 }
 
 impl FormatArgs {
+    /// Returns true if the user wants JSON.
+    pub fn is_json(self) -> bool {
+        self.output == Format::Json || (self.json && self.output != Format::Yaml)
+    }
+
     /// Returns true if the user wants a document for programs.
     pub(super) fn is_document(self) -> bool {
         self.json || self.output != Format::Table

@@ -76,6 +76,7 @@ fn console() -> (Console, Written, Written) {
         style: Style::Plain,
         progress: false,
         stop: CancellationToken::new(),
+        owes_result: false,
     };
     (console, out, err)
 }

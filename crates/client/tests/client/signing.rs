@@ -80,6 +80,7 @@ async fn a_command_ends_with_one_line_and_the_fitting_code() {
             style: Style::Plain,
             progress: false,
             stop: tokio_util::sync::CancellationToken::new(),
+            owes_result: false,
         };
         let ping = PingArgs::parse(&args);
         let exit = ping.run(&mut console, &Environment::default()).await;

@@ -35,6 +35,7 @@ async fn find(config: &Path, line: &[&str]) -> (ExitCode, String, String) {
         style: Style::Plain,
         progress: false,
         stop: CancellationToken::new(),
+        owes_result: false,
     };
     let config = config.display().to_string();
     let words: Vec<_> = ["--config", &config].into_iter().chain(line.iter().copied()).collect();

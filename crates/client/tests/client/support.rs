@@ -203,6 +203,7 @@ pub(crate) async fn run_command(
         style: Style::Plain,
         progress: environment.get("TERM").is_some(),
         stop: client.stop.clone(),
+        owes_result: false,
     };
     let result = match command {
         Command::Ping(ping) => ping.ping(client, &mut console, tokio::time::Instant::now()).await,
