@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 use antiphon_text::{FileKind, read_text_of};
 
+use crate::TrustedOwners;
+
 /// Characters that other file formats put around or after a name. A name that still contains one is
 /// a mistake: no node has such a name, so a request to it would reach no node.
 pub const LIST_SYNTAX: [char; 4] = ['"', '\'', '`', ';'];
@@ -97,17 +99,27 @@ impl Settings {
     /// `logical` is the folder's path with its symbolic links, which Choria uses. Its files override
     /// those that are only above `resolved`.
     ///
-    /// Returns an error if a file exists but cannot be read.
+    /// Returns an error if a file exists but cannot be read, or if its owner is not trusted.
     pub fn read_projects(
         &mut self,
         logical: &Path,
         resolved: &Path,
         except: &Path,
+        owners: TrustedOwners,
     ) -> Result<(), ReadError> {
-        let folders = project_folders(logical, resolved).into_iter();
-        let files = folders.map(|folder| folder.join("choria.conf"));
-        let mut files = files.filter(|file| file.is_file() && !is_same(file, except));
-        files.try_for_each(|file| self.read(&file, ""))
+        for folder in project_folders(logical, resolved) {
+            let path = folder.join("choria.conf");
+            if !(path.is_file() || path.is_symlink()) || is_same(&path, except) {
+                continue;
+            }
+            if let Err(source) = owners.check(&path) {
+                return Err(ReadError { path, source });
+            }
+            if path.is_file() {
+                self.read(&path, "")?;
+            }
+        }
+        Ok(())
     }
 
     /// Removes the settings for whose keys `keep` returns false.
@@ -186,6 +198,10 @@ mod tests {
         path
     }
 
+    fn owner(folder: &Path) -> TrustedOwners {
+        TrustedOwners::new(std::os::unix::fs::MetadataExt::uid(&folder.metadata().unwrap()), None)
+    }
+
     #[test]
     fn lines_are_read_as_choria_reads_them() {
         let folder = tempfile::tempdir().unwrap();
@@ -236,7 +252,7 @@ mod tests {
         settings.read(&main, "").unwrap();
         settings.read_plugins(&main).unwrap();
         let deep = folder.path().join("work/app/deep");
-        settings.read_projects(&deep, &deep, &main).unwrap();
+        settings.read_projects(&deep, &deep, &main, owner(folder.path())).unwrap();
 
         for (key, value) in
             [("ttl", "3"), ("identity", "y"), ("plugin.nats.user", "b"), ("plugin.nats.pass", "c")]
@@ -258,7 +274,9 @@ mod tests {
         std::os::unix::fs::symlink(&resolved, &logical).unwrap();
 
         let mut settings = Settings::default();
-        settings.read_projects(&logical, &resolved, Path::new("client.conf")).unwrap();
+        settings
+            .read_projects(&logical, &resolved, Path::new("client.conf"), owner(folder.path()))
+            .unwrap();
 
         let values: Vec<_> = settings.iter().map(|(_, setting)| &*setting.value).collect();
         assert_eq!(values, ["scripts", "staging", "shared", "top"]);

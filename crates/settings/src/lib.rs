@@ -9,8 +9,10 @@
 
 mod file;
 mod keys;
+mod owners;
 mod values;
 
 pub use file::{LIST_SYNTAX, ReadError, Setting, Settings};
 pub use keys::{Key, KeySupport, Reader, Refusal, keys};
+pub use owners::TrustedOwners;
 pub use values::{parse_boolean, parse_duration};

@@ -20,6 +20,7 @@ mod lost_region;
 mod machine;
 mod man_pages;
 mod manual;
+mod project_file;
 mod region;
 mod schemas;
 mod scope;

@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use antiphon_settings::{Key, KeySupport, ReadError, Reader, Settings as Values, parse_duration};
+use antiphon_settings::{
+    Key, KeySupport, ReadError, Reader, Settings as Values, TrustedOwners, parse_duration,
+};
 
 use super::ConfigError;
 use crate::environment::Environment;
@@ -29,7 +31,9 @@ pub(crate) fn read_values(main: &Path, environment: &Environment) -> Result<Valu
     if !home.is_some_and(|home| absolute.starts_with(home)) {
         values.read_plugins(main)?;
     }
-    values.read_projects(environment.logical_folder(), &environment.folder, &absolute)?;
+    let user = rustix::process::geteuid().as_raw();
+    let owners = TrustedOwners::new(user, environment.get("SUDO_UID"));
+    values.read_projects(environment.logical_folder(), &environment.folder, &absolute, owners)?;
     Ok(values)
 }
 
