@@ -57,9 +57,11 @@ function antiphon::settings(String[1] $host, Enum['', '.new'] $suffix) >> Hash {
   $nodes = $may_lose ? { undef => {}, default => { 'nodes' => { 'may_lose' => $may_lose } } }
   $teams = $antiphon::gateway::separate_teams ? { true => { 'separate_teams' => true }, default => {} }
   $list = $antiphon::gateway::region_list ? { undef => {}, default => { 'list' => "regions${suffix}.list" } }
+  # A region that only Hiera names stays trusted, and so does any region until the first list has arrived over a link.
+  $unlisted = ($list.empty or $regions.length > 1) ? { true => {}, default => { 'unlisted' => 'refuse' } }
   $listed = $antiphon::gateway::signers.empty ? {
     true    => {},
-    default => { 'regions' => { 'signers' => $antiphon::gateway::signers } + $list },
+    default => { 'regions' => { 'signers' => $antiphon::gateway::signers } + $list + $unlisted },
   }
   $defaults = {
     'fabric'   => $antiphon::gateway::fabric,
@@ -77,8 +79,11 @@ function antiphon::settings(String[1] $host, Enum['', '.new'] $suffix) >> Hash {
       'seeds'     => $seeds.map |$seed| { "${seed}:${port}" },
       'tls'       => $tls,
     },
-    # Puppet's CA issues host names only, so every gateway needs those of all regions.
-    'identity' => { 'names' => Hash($regions.map |$name, $one| { [$name, $one['gateways']] }) } + $cas,
+    # Puppet's CA signs any URI that a node requests, so only the host names of all regions identify gateways.
+    'identity' => {
+      'unnamed' => 'refuse',
+      'names'   => Hash($regions.map |$name, $one| { [$name, $one['gateways']] }),
+    } + $cas,
     'export'   => { 'collectives' => $antiphon::gateway::collectives },
     'transit'  => { 'allow' => $antiphon::gateway::transit },
     'http'     => { 'listen' => $antiphon::gateway::http },

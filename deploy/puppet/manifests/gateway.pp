@@ -60,7 +60,8 @@
 #   More keys of `gateway.toml`. They override the other parameters; `undef` removes a key.
 #
 # @param certificates
-#   The files to copy certificate, key, CA and CRL from. Default: those of Puppet's agent.
+#   The files to copy certificate, key, CA and CRL from. Default: those of Puppet's agent. A new gateway on a Puppet
+#   Server needs other files, because the agent's key there may sign certificates.
 #
 # @param manage_package
 #   Installs the package. If false, it must be installed before.

@@ -32,6 +32,11 @@ class antiphon::gateway::config {
     provider => shell,
   }
 
+  antiphon_key_check { $antiphon::gateway::certificates['certificate']:
+    installed => "${folder}/gateway.pem",
+    before    => Antiphon::Gateway::Certificates['certificates.new'],
+  }
+
   ['.new', ''].each |$suffix| {
     $order = $suffix ? {
       ''      => { 'require' => Exec[$check] },
