@@ -26,6 +26,7 @@ mod removal;
 mod rename;
 mod report;
 mod retired;
+mod signing_key;
 #[cfg(test)]
 mod tests;
 
@@ -58,18 +59,20 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     }
     folder::require_root()?;
     let folder = Folder::of_service()?;
-    crate::runtime::runtime()?.block_on(install(args, &folder)).inspect_err(|failure| {
-        if let Some(Interrupted(kind)) = failure.error.downcast_ref::<Interrupted>() {
-            message(failure);
-            // A shell stops its script only if the signal itself has ended the command.
-            signal_hook::low_level::emulate_default_handler(kind.as_raw_value()).ok();
-        }
-    })
+    crate::runtime::runtime()?.block_on(Box::pin(install(args.clone(), &folder))).inspect_err(
+        |failure| {
+            if let Some(Interrupted(kind)) = failure.error.downcast_ref::<Interrupted>() {
+                message(failure);
+                // A shell stops its script only if the signal itself has ended the command.
+                signal_hook::low_level::emulate_default_handler(kind.as_raw_value()).ok();
+            }
+        },
+    )
 }
 
-async fn install(args: &Args, folder: &Folder) -> Result<Exit, Failure> {
+async fn install(mut args: Args, folder: &Folder) -> Result<Exit, Failure> {
     let mut notes = Notes::default();
-    let prepared = Box::pin(prepare(args, folder, &mut notes)).await;
+    let prepared = Box::pin(prepare(&mut args, folder, &mut notes)).await;
     let (plan, mut written) = prepared.inspect_err(|_| notes.show_all())?;
     // The difference is printed at once, because the files stay changed if the service fails.
     report::show_difference(&plan, &written);
@@ -86,7 +89,7 @@ async fn install(args: &Args, folder: &Folder) -> Result<Exit, Failure> {
 
 /// Takes all steps up to writing the files.
 async fn prepare<'a>(
-    args: &Args,
+    args: &mut Args,
     folder: &'a Folder,
     notes: &mut Notes,
 ) -> Result<(Plan<'a>, Written), Failure> {

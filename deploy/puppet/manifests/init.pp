@@ -19,6 +19,10 @@
 # @param peer_cas
 #   The CA of each region that has another one, as PEM, best followed by its CRL. An entry for this region is ignored.
 #
+# @param separate_teams
+#   Whether other teams run the other regions. If false, the callers of `peer_cas` keep their names, and so have the rights
+#   of this region's callers with the same name. If true, they are renamed. Required when a region's CA is first added.
+#
 # @param observe
 #   Forwards nothing, and records what would be forwarded.
 #
@@ -27,7 +31,7 @@
 #   Without this parameter, a new region gets `25%`, and any other keeps its value.
 #
 # @param options
-#   More arguments of the command, such as `--separate-teams`.
+#   More arguments of the command, such as `--no-transit`.
 #
 # @param ensure
 #   `absent` stops the gateway, and removes its package, its configuration and its keys.
@@ -44,6 +48,7 @@ class antiphon (
   Antiphon::Name                                                   $region,
   Hash[Antiphon::Name, Variant[String[1], Array[String[1], 1]]]    $peers,
   Hash[Antiphon::Name, String[1]]                                  $peer_cas       = {},
+  Optional[Boolean]                                                $separate_teams = undef,
   Boolean                                                          $observe        = false,
   Optional[Antiphon::Share]                                        $may_lose       = undef,
   Array[String[1]]                                                 $options        = [],

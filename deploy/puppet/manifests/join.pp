@@ -52,6 +52,7 @@ class antiphon::join {
     "--region=${antiphon::region}",
     $peers.map |$name, $hosts| { "--peer=${name}=${[$hosts].flatten.join(',')}" },
     $cas.keys.map |$name| { "--peer-ca=${name}=${folder}/${name}.pem" },
+    $antiphon::separate_teams ? { undef => [], true => '--separate-teams', false => '--same-team' },
     $antiphon::observe ? { true => '--observe', default => '--forward' },
     $antiphon::may_lose ? { undef => [], default => "--may-lose=${antiphon::may_lose}" },
     # Puppet must not wait for an operator. The run after the signature resumes.

@@ -19,7 +19,7 @@ antiphon check --pre --config gateway.toml      # before a gateway's first start
 | result | meaning | exit code |
 |---|---|---|
 | good | the expected state, which is the title of the check, holds everywhere | 0 |
-| warning | worth a look | 0; 1 with `--strict`, except for advice: [slow DNS](#runt-050), [transit](#route-002), [closed readers](#brok-018), [unread servers](#brok-019), [nodes that may have stopped](#brok-042), [different shares](#brok-043), [discoveries that wait](#brok-045), [a shared CA](#ident-014), and [IDENT-032](#ident-032) to IDENT-034 |
+| warning | worth a look | 0; 1 with `--strict`, except for advice: [slow DNS](#runt-050), [transit](#route-002), [closed readers](#brok-018), [unread servers](#brok-019), [nodes that may have stopped](#brok-042), [different shares](#brok-043), [discoveries that wait](#brok-045), [a shared CA](#ident-014), [different names of callers](#poli-027), and [IDENT-032](#ident-032) to IDENT-034 |
 | problem | something does not work | 2 |
 | unknown | no fault was found, but the check could not look at everything; the result names what is missing | 0 |
 | skipped | the check concerns something that this fabric does not use, or needs an option | 0 |

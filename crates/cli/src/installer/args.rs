@@ -36,15 +36,17 @@ pub struct Args {
     pub(crate) region: Option<RegionId>,
     #[command(flatten)]
     pub(crate) peers: PeerArgs,
+    /// Other teams run the other regions
+    ///
+    /// The callers of --peer-ca are renamed, so that they do not get the rights of your own. No other
+    /// region can lift this region's halts, read its requests or carry its messages.
+    #[arg(long, help_heading = JOIN)]
+    pub(crate) separate_teams: bool,
     /// Do not forward requests yet
     ///
     /// The gateway only records what it would forward, and `antiphon observe` shows the result.
     #[arg(long, help_heading = JOIN)]
     pub(crate) observe: bool,
-    /// Use this if other teams run the other regions. They then cannot lift this region's halts,
-    /// read its requests or carry its messages
-    #[arg(long, help_heading = JOIN, hide_short_help = true)]
-    pub(crate) separate_teams: bool,
     /// Start forwarding, after --observe
     #[arg(long, requires = "install", conflicts_with = "observe", help_heading = LATER)]
     pub(crate) forward: bool,
@@ -69,7 +71,8 @@ pub struct Args {
     #[arg(long, value_name = "TIME", value_parser = super::known_for::parse, help_heading = LATER, hide_short_help = true)]
     pub(crate) known_for: Option<Duration>,
     /// Replace an existing file. With --install, discard earlier options and manual edits, but keep
-    /// the policy, the audit log, the transit setting, --may-lose and --known-for
+    /// the policy, the audit log, the transit setting, --may-lose, --known-for, the gateway's own
+    /// certificate and the names of other CAs' callers
     #[arg(long, help_heading = LATER, hide_short_help = true)]
     pub(crate) force: bool,
     /// The gateway's certificate (PEM). If it contains a URI antiphon://FABRIC/REGION/GATEWAY,
@@ -143,12 +146,17 @@ pub(crate) struct PeerArgs {
     ///
     /// The file should also contain the CA's CRL. You can repeat the option. The gateway then
     /// requests a privileged certificate from this region's Puppet CA, so that it can vouch for the
-    /// other region's callers.
+    /// other region's callers. A region's first CA also needs --same-team or --separate-teams.
     #[arg(long, value_name = "REGION=FILE", value_parser = peer_ca, help_heading = JOIN)]
     pub(crate) peer_ca: Vec<(RegionId, PathBuf)>,
+    /// Let the callers of --peer-ca keep their names
+    ///
+    /// That CA's admin.mcollective then has all the rights of your own.
+    #[arg(long, conflicts_with = "separate_teams", help_heading = JOIN)]
+    pub(crate) same_team: bool,
     /// Request a certificate named HOST.antiphon from the Puppet CA, and use it instead of the
-    /// Puppet agent's. You need this on a Puppet Server, whose key is allowed to sign certificates.
-    /// A gateway that is already installed switches to it when you run the command a second time
+    /// Puppet agent's. This is the default for a new gateway on a Puppet Server. A gateway that is
+    /// already installed switches to it when you run the command a second time
     #[arg(long, help_heading = JOIN, hide_short_help = true)]
     pub(crate) own_certificate: bool,
     /// Remove another region, or a broker

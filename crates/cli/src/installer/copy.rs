@@ -15,7 +15,11 @@ use antiphon_identity::{
 use anyhow::{Context, anyhow};
 use serde::{Deserialize, Serialize};
 
-use super::folder::{self, FileCopy, Folder, Role};
+use super::{
+    AGAIN,
+    folder::{self, FileCopy, Folder, Role},
+    signing_key,
+};
 use crate::{
     Exit, Failure,
     output::{human, screen::message},
@@ -154,6 +158,7 @@ impl Sources {
         let contents = read_all(&files)?;
         if files.iter().zip(&contents).any(|(file, content)| is_stale(folder, file, content)) {
             newest.require_usable(folder)?;
+            newest.require_no_new_signing_key(folder)?;
             if read_all(&files)? != contents {
                 return Err(Failure::problem(anyhow!("the files changed while they were read")));
             }
@@ -189,6 +194,16 @@ impl Sources {
         // With a list of regions, the file of CAs may contain only that of the broker.
         let was_untrusted = Self::in_place(folder).load().is_err_and(|old| is_untrusted(&old));
         if is_untrusted(&failure) && was_untrusted { Ok(()) } else { Err(failure) }
+    }
+
+    /// Fails if a renewal has added `pp_cli_auth`, for example because the machine has become a Puppet Server.
+    fn require_no_new_signing_key(&self, folder: &Folder) -> Result<(), Failure> {
+        let may_sign = |it: &Self| signing_key::may_sign(&it.certificate, &it.key, &it.ca);
+        if may_sign(self) == Some(true) && may_sign(&Self::in_place(folder)) == Some(false) {
+            let cure = format!("run {AGAIN} to give the gateway another certificate");
+            return Err(signing_key::refusal(&self.certificate, &cure));
+        }
+        Ok(())
     }
 
     /// Fails if another user has put a file in the place of a deleted original, such as below `/tmp`.

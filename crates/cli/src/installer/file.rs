@@ -6,10 +6,10 @@ use std::{
     path::Path,
 };
 
-use antiphon_gateway::config;
+use antiphon_gateway::config::{self, Config};
 use anyhow::anyhow;
 
-use super::{Args, is_there, read::answers::Answers, show_problems};
+use super::{Args, is_there, read::answers::Answers, show_problems, signing_key};
 use crate::{
     Exit, Failure,
     output::{
@@ -38,6 +38,9 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
             return Ok(Exit::Usage);
         }
     };
+    if has_signing_key(&config) && !config::check(file).is_ok_and(|old| has_signing_key(&old)) {
+        return Err(signing_key::refusal(&answers.certificate, signing_key::USE_ANOTHER));
+    }
     answers.warnings().iter().for_each(message);
     if to_stdout {
         print(&text)?;
@@ -56,6 +59,10 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
         message(format_args!("  {line}"));
     }
     Ok(Exit::Good)
+}
+
+fn has_signing_key(config: &Config) -> bool {
+    config.link.tls.files.load().is_ok_and(|own| own.may_sign_certificates())
 }
 
 fn write(file: &Path, text: &str, force: bool) -> Result<(), Failure> {

@@ -100,6 +100,7 @@ impl<'a> Plan<'a> {
             Values::Given(answers) => plan.use_answers(args, *answers)?,
             Values::Installed => plan.change_installed(args)?,
         }
+        plan.require_no_new_signing_key()?;
         plan.require_unexpired_vouch_certificate(args)?;
         if run == Run::Afresh {
             for section in KEPT {

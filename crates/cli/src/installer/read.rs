@@ -6,9 +6,11 @@ pub(super) mod join;
 mod listen;
 pub(super) mod peer_ca;
 pub(super) mod peering;
+mod prompt;
 mod puppet;
 mod siblings;
 pub(super) mod site;
+pub(super) mod teams;
 
 use antiphon_text::{FileKind, Text};
 use toml_edit::DocumentMut;
@@ -50,9 +52,9 @@ pub(crate) enum Values {
 }
 
 impl Machine {
-    /// Finds the values.
+    /// Finds the values, and adds the choice about teams to `args` if they lack it.
     pub(crate) async fn read(
-        args: &Args,
+        args: &mut Args,
         folder: &Folder,
         notes: &mut Notes,
     ) -> Result<Self, Failure> {
@@ -86,6 +88,7 @@ impl Machine {
                 require_peers_again(args, before)?;
             }
             folder.require_protected()?;
+            teams::choose(args, before.as_ref().unwrap_or(&DocumentMut::new()), previous.as_ref())?;
             let peering =
                 Box::pin(Peering::read(args, folder, previous.zip(continued), notes)).await?;
             Values::Peering(Box::new(peering))

@@ -9,6 +9,8 @@ mod one_region;
 mod renames;
 mod screen;
 mod sequences;
+mod signing_keys;
+mod teams;
 mod trust;
 mod without_peer;
 
@@ -77,8 +79,18 @@ impl Machine {
         self.ca.folder().join(name)
     }
 
-    /// Returns the options that join a region with this file of CAs and CRLs.
+    /// Returns the options that join a region with this file of CAs and CRLs. The teams stay as they
+    /// are, or else are the same.
     fn with_ca(&self, region: &str, content: &str) -> String {
+        let has_separate_teams = [folder::CONFIG, folder::RECORD].iter().any(|name| {
+            let text = fs::read_to_string(self.folder.file(name)).unwrap_or_default();
+            text.lines().any(|line| line.starts_with("separate_teams = true"))
+        });
+        let choice = if has_separate_teams { "" } else { " --same-team" };
+        self.with_undecided_ca(region, content) + choice
+    }
+
+    fn with_undecided_ca(&self, region: &str, content: &str) -> String {
         let file = self.file(&format!("{region}.pem"));
         fs::write(&file, content).unwrap();
         let options = format!(
@@ -128,9 +140,9 @@ impl Machine {
         let command = Args::augment_args(clap::Command::new("new"));
         let matches =
             command.try_get_matches_from(line.split_whitespace()).map_err(Failure::usage)?;
-        let args = Args::from_arg_matches(&matches).unwrap();
+        let mut args = Args::from_arg_matches(&matches).unwrap();
         let machine =
-            Box::pin(read::Machine::read(&args, &self.folder, &mut Notes::default())).await?;
+            Box::pin(read::Machine::read(&mut args, &self.folder, &mut Notes::default())).await?;
         Plan::make(&args, &self.folder, machine)
     }
 
@@ -234,7 +246,7 @@ async fn peer_ca_with_an_older_crl_is_refused() {
     let machine = Machine::new("");
     let other = Authority::new("Puppet CA: us");
     let file = machine.file("us.pem");
-    let options = format!("{JOIN} --peer-ca us={}", file.display());
+    let options = format!("{JOIN} --same-team --peer-ca us={}", file.display());
     fs::write(machine.folder.file("us-crl.pem"), other.crl_between(2002, 4000, &[7])).unwrap();
 
     fs::write(&file, other.pem() + &other.crl_between(2001, 4000, &[])).unwrap();
@@ -252,7 +264,7 @@ async fn peer_crl_with_a_list_names_region_revoke() {
     let other = Authority::new("Puppet CA: us");
     let file = machine.file("us.pem");
     fs::write(&file, other.pem() + &other.crl(&[], false)).unwrap();
-    let options = format!("--peer-ca us={}", file.display());
+    let options = format!("--same-team --peer-ca us={}", file.display());
     let first = machine.install(JOIN).await;
     assert!(advice::warnings(&machine.plan(&options).await.unwrap(), &first).is_empty());
     fs::write(&first.file, format!("{}\n[regions]\nlist = \"a.regions\"\n", first.text)).unwrap();
@@ -280,7 +292,8 @@ async fn vouch_name_changes_only_with_a_renewal() {
 async fn wrong_options_name_their_cure_and_write_nothing() {
     let machine = Machine::new("");
     fs::write(machine.file("namesake.pem"), Authority::new("Puppet CA: eu").pem()).unwrap();
-    let with_ca = |name| format!("{JOIN} --peer-ca us={}", machine.file(name).display());
+    let with_ca =
+        |name| format!("{JOIN} --same-team --peer-ca us={}", machine.file(name).display());
     for (options, cure) in [
         ("--peer us=b.example.net".to_owned(), "missing: --region"),
         ("--region eu --peer eu=b.example.net".to_owned(), "its own name"),
@@ -288,7 +301,7 @@ async fn wrong_options_name_their_cure_and_write_nothing() {
         ("--region eu --peer us=192.0.2.1".to_owned(), "certname"),
         ("--region eu --peer us=*.example.net".to_owned(), "not a host name"),
         (format!("{JOIN} --peer ap=broker.us.example.net"), "in both ap and us"),
-        (format!("{JOIN} --peer-ca su=ca.pem"), "no --peer names this region"),
+        (format!("{JOIN} --same-team --peer-ca su=ca.pem"), "no --peer names this region"),
         (format!("{JOIN} --seed b.example.net:7440"), "cannot be used with"),
         (with_ca("ca.pem"), "leave the option out"),
         (with_ca("agent.pem"), "is not a CA certificate"),
@@ -343,6 +356,16 @@ fn short_help_has_only_the_common_options() {
 
     assert_eq!(
         Vec::from_iter(first_words),
-        ["--install", "--region", "--peer", "--peer-ca", "--observe", "--remove", "--forward"]
+        [
+            "--install",
+            "--region",
+            "--peer",
+            "--peer-ca",
+            "--same-team",
+            "--separate-teams",
+            "--observe",
+            "--remove",
+            "--forward"
+        ]
     );
 }

@@ -18,9 +18,10 @@ use crate::{
         notes::Notes,
         plan::{
             Plan,
-            certificates::{PRIVILEGED_SUFFIX, Request},
+            certificates::{OwnCertificate, PRIVILEGED_SUFFIX, Request},
         },
         read::{peering::Peering, site::Found},
+        report::commands,
         stop,
     },
     output::{human, screen::message, text::clean_line},
@@ -66,7 +67,15 @@ pub(crate) async fn obtain(args: &Args, plan: &Plan<'_>, notes: &mut Notes) -> R
     notes.details.drain(..).for_each(message);
     // The terminal may be gone by the end of the wait, and the next run cannot detect autosigning.
     notes.warnings.iter().skip(earlier_warnings).for_each(message);
-    enrolment.show_requests(&waiting, wait);
+    enrolment.show_requests(&waiting);
+    if plan.own_certificate == OwnCertificate::Starting {
+        // The other gateways should accept the name before this one starts.
+        message(commands::for_own_certificate(plan, peering));
+    }
+    message(format_args!(
+        "Waiting up to {}. If this is interrupted, run the same command again.\n",
+        humantime::format_duration(wait)
+    ));
     enrolment.wait_for(waiting, wait).await
 }
 
@@ -132,7 +141,7 @@ impl Enrolment<'_> {
         self.folder.put(request.pending_certificate(), certificate, Role::Certificate).map(drop)
     }
 
-    fn show_requests(&self, waiting: &[Waiting<'_>], wait: Duration) {
+    fn show_requests(&self, waiting: &[Waiting<'_>]) {
         let Peering { region, options, site, .. } = self.peering;
         for Waiting { request, signing } in waiting {
             if request.is_privileged() {
@@ -141,6 +150,11 @@ impl Enrolment<'_> {
                      can command every node of {region}. It stays on this machine.",
                     human::list(&options.own_cas)
                 ));
+            } else if site.has_signing_key {
+                message(
+                    "The key of Puppet's agent may sign certificates, so the gateway has created its \
+                     own key, for its links and its broker connection.",
+                );
             } else {
                 message(
                     "The gateway has created its own key, for its links and its broker connection.",
@@ -162,10 +176,6 @@ impl Enrolment<'_> {
                 sign_command(waiting)
             ));
         }
-        let wait = humantime::format_duration(wait);
-        message(format_args!(
-            "Waiting up to {wait}. If this is interrupted, run the same command again.\n"
-        ));
     }
 
     fn unsigned(&self, waiting: &[Waiting<'_>]) -> Failure {

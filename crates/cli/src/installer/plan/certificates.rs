@@ -1,6 +1,6 @@
 //! The certificates that a gateway with `--peer` uses, and those that it must request first.
 
-use std::path::{Path, absolute};
+use std::path::{Path, PathBuf, absolute};
 
 use antiphon_identity::{
     Date, UnixTime, inspect::Inspected, puppet_ca::GATEWAY_SUFFIX, v1::CallerLists,
@@ -14,7 +14,7 @@ use crate::{
         copy::Sources,
         folder::{self, FileCopy, Folder, Role},
         read::peering::Peering,
-        stop,
+        signing_key, stop,
     },
 };
 
@@ -33,7 +33,7 @@ enum Purpose {
     Gateway,
 }
 
-/// The state of `--own-certificate` after a run.
+/// The state of the gateway's own certificate after a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OwnCertificate {
     Unused,
@@ -41,6 +41,8 @@ pub(crate) enum OwnCertificate {
     Prepared,
     /// This run replaces the agent's certificate at an installed gateway.
     Switching,
+    /// The gateway starts with it, whether or not other gateways accept the new name yet.
+    Starting,
     InUse,
 }
 
@@ -78,10 +80,10 @@ impl Plan<'_> {
             key: self.folder.file(folder::OWN_KEY),
             ..agent.clone()
         };
-        self.own_certificate = self.next_state(args, &own)?;
+        self.own_certificate = self.next_state(args, peering, &own)?;
         let name = format!("{}{GATEWAY_SUFFIX}", peering.site.host);
         let is_used =
-            matches!(self.own_certificate, OwnCertificate::Switching | OwnCertificate::InUse);
+            !matches!(self.own_certificate, OwnCertificate::Unused | OwnCertificate::Prepared);
         let is_missing =
             self.own_certificate != OwnCertificate::Unused && !own.certificate.exists();
 
@@ -108,25 +110,35 @@ impl Plan<'_> {
         Ok(())
     }
 
-    fn next_state(&mut self, args: &Args, own: &Sources) -> Result<OwnCertificate, Failure> {
+    fn next_state(
+        &mut self,
+        args: &Args,
+        peering: &Peering,
+        own: &Sources,
+    ) -> Result<OwnCertificate, Failure> {
         let was_used = match &self.sources {
             Some(used) => used.certificate == own.certificate,
             // A purge of the package deletes the list of sources, and leaves the keys.
             None => folder::read(&own.key)
                 .is_ok_and(|key| !self.folder.differs(folder::KEY, &key, Role::Key)),
         };
-        let is_signed = own.certificate.exists();
-        if args.peers.own_certificate {
-            return Ok(if was_used || self.run == Run::First {
-                OwnCertificate::InUse
-            } else if is_signed && !args.peers.renew_certificate {
-                OwnCertificate::Switching
-            } else {
-                OwnCertificate::Prepared
-            });
+        let is_requested = args.peers.own_certificate;
+        let is_replaced = self.run != Run::Later && args.certificate.is_some() && !is_requested;
+        if was_used && !is_replaced {
+            let is_first = self.run == Run::First;
+            return Ok(if is_first { OwnCertificate::Starting } else { OwnCertificate::InUse });
         }
-        if was_used && self.run == Run::Later {
-            return Ok(OwnCertificate::InUse);
+        let withholds_key = peering.site.has_signing_key && !self.had_signing_key();
+        if withholds_key && !is_requested && peering.options.certificate.is_some() {
+            let cure = "add --own-certificate, so that the gateway requests another one";
+            return Err(signing_key::refusal(&peering.site.sources.certificate, cure));
+        }
+        if withholds_key || (is_requested && self.run == Run::First) {
+            return Ok(OwnCertificate::Starting);
+        }
+        if is_requested {
+            let is_ready = own.certificate.exists() && !args.peers.renew_certificate;
+            return Ok(if is_ready { OwnCertificate::Switching } else { OwnCertificate::Prepared });
         }
         if args.peers.renew_certificate {
             return Err(stop(
@@ -138,6 +150,39 @@ impl Plan<'_> {
             self.warnings.push("the gateway has a copy of the agent's key again: to avoid that, add --own-certificate".to_owned());
         }
         Ok(OwnCertificate::Unused)
+    }
+
+    /// Returns true if the installed gateway has a key that may sign certificates.
+    fn had_signing_key(&self) -> bool {
+        // A later run only restores copies that are missing or damaged.
+        self.run != Run::First
+            && signing_key::configured_may_sign(self.folder, &self.before)
+                .unwrap_or(self.run == Run::Later)
+    }
+
+    /// Fails if an option would give the gateway a key that may sign certificates, and it had none.
+    pub(super) fn require_no_new_signing_key(&self) -> Result<(), Failure> {
+        let installed = |name: &str| self.folder.file(name);
+        let newest = |name: &str| {
+            let copy = self.copies.iter().find(|copy| copy.name == name);
+            copy.map_or_else(|| installed(name), |copy| copy.original.clone())
+        };
+        let may_sign = |[certificate, key, ca]: [PathBuf; 3]| {
+            signing_key::may_sign(&certificate, &key, &ca) == Some(true)
+        };
+        let for_links = [folder::CERTIFICATE, folder::KEY, folder::CA];
+        if may_sign(for_links.map(newest)) && !self.had_signing_key() {
+            return Err(signing_key::refusal(
+                &newest(folder::CERTIFICATE),
+                signing_key::USE_ANOTHER,
+            ));
+        }
+        let to_vouch = [folder::VOUCH_CERTIFICATE, folder::VOUCH_KEY, folder::CA];
+        if may_sign(to_vouch.map(newest)) && !may_sign(to_vouch.map(installed)) {
+            let cure = "give another --vouch-certificate and --vouch-key";
+            return Err(signing_key::refusal(&newest(folder::VOUCH_CERTIFICATE), cure));
+        }
+        Ok(())
     }
 
     /// Fails if `--vouch-certificate` would install an expired certificate. A gateway starts with one,

@@ -1,9 +1,10 @@
 //! The plan for an installation with `--peer`.
 
-use toml_edit::{DocumentMut, Item, TableLike};
+use toml_edit::{DocumentMut, Item, TableLike, value};
 
 use super::{
     Plan,
+    certificates::OwnCertificate,
     merge::{Change, merge},
     parse_generated,
 };
@@ -13,7 +14,7 @@ use crate::{
         Args,
         document::{entries_mut, get, get_mut, list, set, set_in, texts},
         folder,
-        read::{peer_ca::PeerCa, peering::Peering},
+        read::{peer_ca::PeerCa, peering::Peering, teams},
         record::Record,
         rename::Rename,
         stop,
@@ -27,8 +28,12 @@ impl Plan<'_> {
     pub(super) fn use_peering(
         &mut self,
         args: &Args,
-        peering: Box<Peering>,
+        mut peering: Box<Peering>,
     ) -> Result<(), Failure> {
+        self.choose_certificate(args, &peering)?;
+        if self.own_certificate != OwnCertificate::Unused {
+            peering.options.own_certificates.insert(peering.site.host.clone());
+        }
         match &peering.previous {
             Some(previous) => self.merge_changes(args, &peering, previous)?,
             None => self.document = parse_generated(&peering.generated())?,
@@ -36,7 +41,6 @@ impl Plan<'_> {
         if args.peers.apply_whitelist {
             self.apply_whitelist(&peering)?;
         }
-        self.choose_certificate(args, &peering)?;
         self.choose_vouch_certificate(args, &peering)?;
         self.copies.extend(peering.peer_cas.iter().flat_map(PeerCa::files));
         self.siblings = peering.sibling_addresses();
@@ -84,6 +88,13 @@ impl Plan<'_> {
         let had_allow: Vec<_> =
             self.callers().iter().map(|entry| entry.contains_key("allow")).collect();
         let mut conflicts = merge(self.document.as_table_mut(), change);
+        if peering.has_separate_teams {
+            // The generated text knows nothing of a `separate_teams` that was set by hand.
+            for added in self.callers().into_iter().skip(had_allow.len()) {
+                let names = teams::renamed(&texts(added.get("from")).concat());
+                set(added, "as", Some(&value(names)));
+            }
+        }
         for (entry, had_allow) in self.callers().into_iter().zip(had_allow) {
             if !had_allow && entry.contains_key("allow") {
                 keep_default_suffixes(entry);
@@ -128,7 +139,7 @@ impl Plan<'_> {
             stop("--apply-whitelist: server.conf sets no plugin.choria.security.certname_whitelist")
         })?;
         for entry in self.callers() {
-            let keeps_names = entry.get("as").and_then(Item::as_str) == Some("{id}");
+            let keeps_names = entry.get("as").and_then(Item::as_str) == Some(teams::SAME_NAMES);
             if keeps_names && !entry.contains_key("allow") {
                 set(entry, "allow", Some(&list(&whitelist.value)));
                 keep_default_suffixes(entry);

@@ -8,7 +8,7 @@ use antiphon_https::tcp::loopback;
 use super::text::{list, quoted};
 use crate::installer::{
     folder::{CA, CERTIFICATE, CRL, KEY, VOUCH_CERTIFICATE, VOUCH_KEY, ca_name, crl_name},
-    read::{answers::http_port, peer_ca::PeerCa, peering::Peering},
+    read::{answers::http_port, peer_ca::PeerCa, peering::Peering, teams},
 };
 
 impl Peering {
@@ -159,9 +159,9 @@ ca = "{CA}"
 
     fn callers_entry(&self, PeerCa { region, crl, .. }: &PeerCa) -> String {
         let name = if self.options.separate_teams {
-            format!("choria={{name}}.{region}")
+            teams::renamed(region.as_str())
         } else {
-            "{id}".to_owned()
+            teams::SAME_NAMES.to_owned()
         };
         // Nodes skip their whitelist for a privileged signature, so the gateway has to apply it.
         let whitelist =

@@ -11,6 +11,7 @@ use super::{
     listen,
     peer_ca::{self, PeerCa},
     site::Site,
+    teams,
 };
 use crate::{
     Failure,
@@ -35,6 +36,8 @@ pub(crate) struct Peering {
     pub(crate) advertise: Endpoint,
     pub(crate) listen: SocketAddr,
     pub(crate) options: Options,
+    /// True if an option or an edit of the configuration has set `separate_teams`.
+    pub(crate) has_separate_teams: bool,
     pub(crate) site: Site,
     pub(crate) peer_cas: Vec<PeerCa>,
     pub(crate) removal: Removal,
@@ -59,6 +62,8 @@ impl Peering {
                 ));
             }
         };
+        let is_set_by_hand =
+            installed.as_ref().is_some_and(|(_, document)| teams::are_separate(document));
         let previous = installed.map(|(last, _)| last);
         let region = region(args, previous.as_ref())?;
         let mut options = previous.as_ref().map(|last| last.options.clone()).unwrap_or_default();
@@ -73,9 +78,6 @@ impl Peering {
         let known = previous.as_ref().map(|last| last.certnames.clone()).unwrap_or_default();
         let site = Box::pin(Site::find(choria, &options, &known, notes)).await?;
         require_other_hosts(&site, &options, &removal)?;
-        if args.peers.own_certificate {
-            options.own_certificates.insert(site.host.clone());
-        }
 
         // The name stays when siblings come and go, because the gateway's state is stored under it.
         let named = options.gateway.as_ref().or(previous.as_ref().map(|last| &last.gateway));
@@ -96,6 +98,7 @@ impl Peering {
             gateway,
             advertise,
             listen,
+            has_separate_teams: options.separate_teams || is_set_by_hand,
             options,
             site,
             peer_cas: Vec::new(),

@@ -44,6 +44,8 @@ pub(crate) struct Site {
     pub(crate) aliases: Vec<String>,
     /// The files of Puppet's agent.
     pub(crate) sources: Sources,
+    /// True if the agent's key may sign certificates, as on a Puppet Server.
+    pub(crate) has_signing_key: bool,
     pub(crate) servers: Vec<String>,
     /// The names in the certificates of the other machines.
     pub(crate) siblings: BTreeSet<String>,
@@ -127,6 +129,7 @@ impl Site {
             puppet,
             host,
             sources,
+            has_signing_key: own.may_sign_certificates(),
             servers,
             siblings,
             certnames,

@@ -40,6 +40,10 @@ pub(crate) fn consequences(plan: &Plan<'_>, config: &Config, edits: &[KeyChange]
     if plan.orders_transit || begins_to_matter || may_carry && is_new(&["transit"]) {
         paragraphs.push(transit(config));
     }
+    let are_separate = config.policy.teams == Teams::Separate;
+    if are_separate && regions >= TRANSIT_REGIONS_MIN && is_new(&["separate_teams"]) {
+        paragraphs.push(direct_routes(config));
+    }
     // Unless the operator has chosen to do without monitors, a step remains to be taken.
     let needs_monitors = plan.peering.as_ref().is_some_and(|peering| {
         let is_chosen = peering.options.monitors.is_some() && !is_new(&["broker.monitors"]);
@@ -210,6 +214,15 @@ fn transit(config: &Config) -> String {
     )
 }
 
+fn direct_routes(config: &Config) -> String {
+    let peers = config.naming.names.keys().filter(|region| **region != config.region);
+    format!(
+        "The teams are separate, so messages to and from {} need a direct link, unless carriers in the \
+         policy lists a region to relay them: see docs/security.md#separate-teams",
+        human::list(peers)
+    )
+}
+
 fn lost_nodes(config: &Config) -> Option<String> {
     let (percent, region) = (config.may_lose_percent?, &config.region);
     Some(if config.broker.monitors.is_empty() {
@@ -235,7 +248,7 @@ fn own_certificate(plan: &Plan<'_>) -> Option<String> {
             "The gateway's own certificate is signed, but not used yet. {steps}\n\
              Then run this here, to switch certificates and delete the copy of the agent's key:\n  {AGAIN} --own-certificate"
         )),
-        OwnCertificate::InUse if plan.run == Run::First => Some(format!("{IN_USE} {steps}")),
+        OwnCertificate::Starting => Some(format!("{IN_USE} {steps}")),
         OwnCertificate::InUse if plan.run == Run::Later => None,
         OwnCertificate::Switching | OwnCertificate::InUse => Some(IN_USE.to_owned()),
     }

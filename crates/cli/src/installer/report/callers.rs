@@ -31,8 +31,7 @@ fn whitelist(plan: &Plan<'_>) -> Option<Found<Vec<String>>> {
 
 /// Returns a paragraph for each entry of `[[vouch.callers]]`.
 pub(super) fn describe(plan: &Plan<'_>, config: &Config) -> Vec<String> {
-    let describe =
-        |entry| format!("{}\n{}", admission(plan, config, entry), naming(plan, config, entry));
+    let describe = |entry| format!("{}\n{}", admission(plan, config, entry), naming(config, entry));
     let mut paragraphs: Vec<_> = entries(config).map(describe).collect();
     if let Some(last) = paragraphs.last_mut() {
         *last += &format!(
@@ -65,18 +64,13 @@ fn admission(plan: &Plan<'_>, config: &Config, entry: &VouchedCallers) -> String
     )
 }
 
-fn naming(plan: &Plan<'_>, config: &Config, entry: &VouchedCallers) -> String {
+fn naming(config: &Config, entry: &VouchedCallers) -> String {
     if entry.names.keeps_ids() {
-        let mut text = format!(
-            "They keep their names, so the nodes' policies need no change. But a caller from there gets \
+        return format!(
+            "They keep their names, so the nodes' policies need no change. A caller from there gets \
              all the rights of the caller with the same name in {}.",
             config.region
         );
-        if plan.peering.is_some() && config.policy.teams == Teams::One {
-            text +=
-                &format!(" If one name could belong to two people, run: {AGAIN} --separate-teams");
-        }
-        return text;
     }
     let example = match entry.callers.first() {
         Some(pattern) if !pattern.matches(ALICE) => pattern.as_str(),

@@ -13,6 +13,8 @@ use crate::{
     output::{CommandLine, human},
 };
 
+pub(super) const SEPARATE_TEAMS: &str = "--separate-teams";
+
 /// Returns the steps that make peers and siblings accept the gateway's own certificate.
 pub(crate) fn for_own_certificate(plan: &Plan<'_>, peering: &Peering) -> String {
     let Peering { region, site, options, advertise, .. } = peering;
@@ -23,13 +25,21 @@ pub(crate) fn for_own_certificate(plan: &Plan<'_>, peering: &Peering) -> String 
         );
     }
     let mut text = format!(
-        "Other gateways must accept the name {name}. They still dial {}, so DNS needs no change.\n\
-         On each broker of the other regions:\n  {AGAIN} --peer {region}={}",
-        site.host,
-        with_port(&name, advertise)
+        "Other gateways must accept the name {name}. They still dial {}, so DNS needs no change.",
+        site.host
     );
+    let address = with_port(&name, advertise);
+    if options.peers.is_empty() {
+        text += &format!("\nA region that joins later needs --peer {region}={address}");
+    } else {
+        text += &format!(
+            "\nOn each broker of the other regions that already has a gateway:\n  {AGAIN} --peer {region}={address}"
+        );
+    }
     if !site.siblings.is_empty() {
-        text += &format!("\nOn each other broker of {region}:\n  {AGAIN} --sibling {name}");
+        text += &format!(
+            "\nOn each other broker of {region} that already has a gateway:\n  {AGAIN} --sibling {name}"
+        );
     }
     text
 }
@@ -47,8 +57,9 @@ pub(crate) fn peer_command(peering: &Peering, peer: &RegionId) -> CommandLine {
     for collective in options.collectives.iter().flatten() {
         line = line.option("--collective", collective);
     }
+    let adds_ca = peering.regions().any(|region| !have_one_ca(peering, region, peer));
     for (is_set, flag) in [
-        (options.separate_teams, "--separate-teams"),
+        (adds_ca || peering.has_separate_teams, teams_option(peering)),
         (options.no_crl, "--no-crl"),
         (options.observe, "--observe"),
     ] {
@@ -57,6 +68,11 @@ pub(crate) fn peer_command(peering: &Peering, peer: &RegionId) -> CommandLine {
         }
     }
     line
+}
+
+/// Returns the option that repeats this gateway's choice about the callers of other CAs.
+pub(super) fn teams_option(peering: &Peering) -> &'static str {
+    if peering.has_separate_teams { SEPARATE_TEAMS } else { "--same-team" }
 }
 
 /// Adds the options with which a gateway of the region `at` admits another region.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use antiphon_admin::{DialCause, Settings, Setup};
 use antiphon_core::{Endpoint, RegionId};
 
-use super::commands::{admit, have_one_ca, peer_command};
+use super::commands::{SEPARATE_TEAMS, admit, have_one_ca, peer_command, teams_option};
 use crate::{
     identity::holder::LINK_PORT,
     installer::{
@@ -49,15 +49,27 @@ pub(crate) fn describe(peering: &Peering, running: &Running) -> Vec<String> {
     }
     let linked = linked_addresses(&running.report, &peering.region).len();
     if peering.previous.is_none() && linked < peering.site.siblings.len() {
-        paragraphs.push(format!(
-            "Repeat the command that you just ran on the other brokers of {}: {}",
-            peering.region,
-            human::list(
-                peering.site.siblings.iter().filter(|host| !running.others.contains_key(*host))
-            )
-        ));
+        paragraphs.push(for_siblings(peering, running));
     }
     paragraphs
+}
+
+/// Returns the step that installs the siblings, with the options that the operator may not have typed.
+fn for_siblings(peering: &Peering, running: &Running) -> String {
+    let Peering { region, site, options, .. } = peering;
+    let hosts = site.siblings.iter().filter(|host| !running.others.contains_key(*host));
+    let mut text = format!(
+        "Repeat the command that you just ran on the other brokers of {region}: {}",
+        human::list(hosts)
+    );
+    if !options.own_cas.is_empty() {
+        text += &format!("\nThere too, give {}", teams_option(peering));
+    }
+    let name = options.certname(&site.host);
+    if name != site.host {
+        text += &format!("\nThere, add --sibling {name}");
+    }
+    text
 }
 
 struct Steps<'a> {
@@ -98,8 +110,14 @@ impl<'a> Steps<'a> {
             let removing = surplus
                 .iter()
                 .fold(CommandLine::new(AGAIN), |line, name| line.option("--remove", name));
-            let command =
+            let mut command =
                 lacking.iter().fold(removing, |line, new| admit(line, self.peering, new, region));
+            if lacking.iter().any(|new| !have_one_ca(self.peering, new, region)) {
+                // A gateway that has separated the teams would refuse `--same-team`.
+                let is_separate = self.settings_of(host).is_some_and(|it| it.separate_teams);
+                let option = if is_separate { SEPARATE_TEAMS } else { teams_option(self.peering) };
+                command = command.words(option);
+            }
             let files = self.ca_files(lacking, region);
             hosts_by_command.entry((command.as_str().to_owned(), files)).or_default().push(host);
         }

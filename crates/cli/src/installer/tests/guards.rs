@@ -132,7 +132,10 @@ async fn own_certificate_replaces_the_agents_key_in_a_second_run() {
     assert_eq!(machine.installed(folder::KEY), own);
     machine.install("--renew-certificate").await;
     assert!(![own, agents].contains(&machine.installed(folder::KEY)));
-    assert!(machine.run(&format!("{JOIN} --force")).await.warnings.contains("agent's key again"));
+    let renewed = machine.installed(folder::KEY);
+    let afresh = machine.install(&format!("{JOIN} --force")).await;
+    assert_eq!(machine.installed(folder::KEY), renewed);
+    assert!(afresh.naming.names["eu"].contains(&"broker.eu.example.net.antiphon".to_owned()));
 }
 
 #[tokio::test]

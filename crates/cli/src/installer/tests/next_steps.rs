@@ -14,7 +14,7 @@ use crate::installer::{
 const ADD_AP: &str = "--peer ap=broker.ap.example.net";
 const US: &str = "broker.us.example.net";
 
-fn report_with_seeds(seeds: &[&str]) -> Report {
+pub(super) fn report_with_seeds(seeds: &[&str]) -> Report {
     let mut report: Report =
         serde_json::from_slice(include_bytes!("../../../tests/golden/report.json")).unwrap();
     let settings = &mut report.daemon.settings;
@@ -40,6 +40,13 @@ pub(super) fn running(peering: &Peering, uninstalled: &str) -> Running {
         links: links.collect(),
         others: [].into(),
     }
+}
+
+/// Returns a gateway whose siblings and whose peers in `us` are not installed yet.
+pub(super) fn first_of_cluster(peering: &Peering) -> Running {
+    let mut running = running(peering, "us");
+    running.report.core.links.clear();
+    running
 }
 
 async fn peering(machine: &Machine, options: &str) -> Box<Peering> {
@@ -157,7 +164,8 @@ async fn steps_supply_the_ca_of_a_new_region_to_the_others() {
     let steps = steps::describe(&peering, &running(&peering, "ap"));
 
     assert!(steps[1].contains("Server of ap") && steps[1].contains("brokers of us"), "{steps:?}");
-    assert!(steps[1].ends_with("--peer-ca ap=ap-ca.pem"), "{steps:?}");
+    assert!(steps[1].ends_with("--peer-ca ap=ap-ca.pem --same-team"), "{steps:?}");
+    assert!(steps[2].ends_with("--peer-ca us=us-ca.pem --same-team"), "{steps:?}");
     assert!(steps[2].contains("> eu-ca.pem") && steps[2].contains("> us-ca.pem"), "{steps:?}");
 }
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::installer::copy::Sources;
 
 /// Returns a machine without Choria's files, and the options that install its gateway.
-fn machine() -> (Machine, String) {
+pub(super) fn machine() -> (Machine, String) {
     let machine = Machine::new("");
     fs::remove_file(machine.file("broker.conf")).unwrap();
     let [certificate, key, ca] = ["agent.pem", "agent-key.pem", "ca.pem"]

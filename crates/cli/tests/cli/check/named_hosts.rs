@@ -111,3 +111,21 @@ fn single_gateway_is_only_noted_at_a_single_broker() {
         assert_eq!(outcome(&single, "MEMB-012").state(), expected, "{hosts} hosts, no monitors");
     }
 }
+
+#[test]
+fn sibling_that_renames_callers_differently_gets_advice() {
+    let mut evidence = good::evidence();
+    cases::own_cas(&mut evidence);
+    let region = first(&mut evidence).core.region.clone();
+    let vouched = first(&mut evidence).daemon.trust.vouched.clone();
+    let sibling = &mut evidence.asked[1].report;
+    (sibling.core.region, sibling.daemon.trust.vouched) = (region, vouched);
+    assert!(outcome(&evidence, "POLI-027").findings.is_empty());
+
+    first(&mut evidence).daemon.trust.vouched[0].names = "{id}".to_owned();
+
+    let findings = outcome(&evidence, "POLI-027").findings;
+    assert_eq!(findings.len(), 1);
+    assert!(findings[0].text.ends_with("kept at eu-1"), "{}", findings[0].text);
+    assert!(advice(&evidence, "POLI-027").contains("--same-team"));
+}
