@@ -44,6 +44,9 @@ pub(super) fn zsh(command: Command) -> String {
     let actions = cases("(@AGENT@) compadd @ACTIONS@ ;;", " ");
     generate(Shell::Zsh, command)
         .replace(&format!("({PLACEHOLDER})"), &format!("{{case $line[1] in {actions} esac}}"))
+        // clap begins a list of values with two colons, after which zsh completes no option. It quotes the
+        // subcommands, which need them, with `"`.
+        .replace("\n'*::", "\n'*:")
 }
 
 fn agents() -> String {
