@@ -16,12 +16,16 @@
 
 use std::collections::BTreeMap;
 
+use crate::package_error;
+
 /// Puppet's levels from `err` upwards (`lib/puppet/util/log.rb`).
 const ERROR_LEVELS: [&str; 4] = ["err", "alert", "emerg", "crit"];
 /// The beginning of the source of each resource in a catalog.
 const CATALOG_SOURCE: &str = "/Stage[";
 /// The number of lines that are kept from the end of a failed exec's output.
 const OUTPUT_LINES_MAX: usize = 3;
+/// The same if the last line is a package manager's error, because apt prints the reason well above that.
+const PACKAGE_OUTPUT_LINES_MAX: usize = 7;
 
 /// A line of the log. Its message may contain secrets, such as the diff of a file.
 #[derive(Clone, Copy, Debug)]
@@ -151,7 +155,12 @@ pub fn resource_lines<'a>(log: &[LogLine<'a>]) -> BTreeMap<&'a str, ResourceLine
         }
     }
     for lines in resources.values_mut() {
-        let kept = if lines.failure.is_some() { OUTPUT_LINES_MAX } else { 0 };
+        let last = lines.output.last().and_then(|position| log.get(*position));
+        let kept = match last.filter(|_| lines.failure.is_some()) {
+            Some(line) if package_error::is_error(line.message) => PACKAGE_OUTPUT_LINES_MAX,
+            Some(_) => OUTPUT_LINES_MAX,
+            None => 0,
+        };
         lines.output.drain(..lines.output.len().saturating_sub(kept));
         lines.change = lines.change.filter(|_| lines.failure.is_none());
     }

@@ -1,7 +1,7 @@
 //! Explains a failed run by all of its failed resources, and by the output of its failed execs.
 
 use antiphon_output::human;
-use antiphon_puppet::{LogLine, resource_lines};
+use antiphon_puppet::{LogLine, package_error, resource_lines};
 use serde::{Deserialize, Serialize};
 
 use super::error_text::{describe, without_node, without_temporary_names};
@@ -34,7 +34,7 @@ pub(crate) struct RunFailures {
 /// The failure of a resource, or of a run as a whole.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RunFailure {
-    /// The resource with the first line of its error, which nodes with the same fault share.
+    /// The resource with the first line of its error, or with that of its package manager, which nodes with the same fault share.
     #[serde(rename = "error")]
     pub(crate) headline: String,
     /// The last lines of the output of an exec.
@@ -135,6 +135,8 @@ impl RunFailure {
         };
         // Puppet adds this word only on nodes that were once in the desired state.
         let first = first.trim_end_matches(" (corrective)");
+        let package_error = package_error_in(error.message);
+        let first = package_error.as_deref().unwrap_or(first);
         let shortened = |line: &str| cut(&without_node(line, node), LINE_CHARACTERS_MAX);
         let rest = rest.lines().rev().filter(|line| !line.trim().is_empty());
         let mut quoted: Vec<_> = rest.take(QUOTED_LINES_MAX).map(shortened).collect();
@@ -148,4 +150,12 @@ impl RunFailure {
             quoted,
         }
     }
+}
+
+/// Returns the error of a package manager in a message that quotes a command and its output, such as
+/// `Execution of '/usr/bin/apt-get install a' returned 100: Reading package lists...`.
+fn package_error_in(message: &str) -> Option<String> {
+    let (_, command) = message.split_once("Execution of '")?;
+    let (_, output) = command.split_once("' returned ")?.1.split_once(": ")?;
+    package_error(output.trim_end().trim_end_matches(" (corrective)"))
 }

@@ -86,3 +86,23 @@ fn changes_beyond_the_limit_make_the_list_incomplete() {
     assert_eq!((changes.names.len(), changes.is_incomplete), (100, true));
     assert_eq!(changes.names[0], "File[/ssl/NODE/000]");
 }
+
+#[test]
+fn failed_package_is_explained_by_the_error_of_apt() {
+    for (output, reason) in [
+        (include_str!("../../../puppet/tests/apt/unknown.txt"), "E: Unable to locate package nope"),
+        (include_str!("../../../puppet/tests/apt/dependency.txt"), "Depends: libgone (>= 2)"),
+        (include_str!("../../../puppet/tests/apt/postinst.txt"), "nginx: [emerg] unknown"),
+    ] {
+        let message = format!(
+            "change from 'purged' to 'present' failed: Execution of '/usr/bin/apt-get -q -y install a' returned 100: {output}"
+        );
+        let logs = [error(101, "/Stage[main]/A/Package[a]/ensure", &message)];
+
+        let data = json!({"lastrun": 110, "summary": {"resources": {"failed": 1}}, "logs": logs});
+        let text = RunSummary(data.as_object().unwrap()).failures(EXPECTED).message().unwrap();
+
+        assert!(text.starts_with("Package[a]: ") && text.contains(reason), "{text}");
+        assert!(!text.contains("Reading package lists"), "{text}");
+    }
+}

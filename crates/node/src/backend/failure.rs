@@ -1,14 +1,11 @@
 //! Finds the reason in the output of a program that has failed.
 
+use antiphon_puppet::package_error;
 use antiphon_text::printable::cut;
 
 use super::Output;
 
-/// The beginnings of the errors of apt, dpkg, dnf and rpm.
-const ERROR_BEGINNINGS: [&str; 4] = ["E: ", "dpkg: error", "Error", "error:"];
-/// The limit for the lines of an error with its explanation. Further ones are left out.
-const ERROR_LINES_MAX: usize = 10;
-/// The number of lines that stand for an error if no line begins like one.
+/// The number of lines of each stream that stand for an error if no line begins like one.
 const LAST_LINES: usize = 3;
 /// The number of lines that are returned from the end of each stream.
 const END_LINES: usize = 20;
@@ -18,43 +15,30 @@ const LINE_CHARACTERS_MAX: usize = 500;
 impl Output {
     /// Returns the first error with its explanation, or else the last lines, on one line.
     pub(super) fn reason(&self) -> String {
-        let stream = if self.stderr.trim().is_empty() { &self.stdout } else { &self.stderr };
-        let is_error = |line: &str| ERROR_BEGINNINGS.iter().any(|start| line.starts_with(start));
-        // apt 3 indents its explanation below a second error, which directly follows the first.
-        let error = lines(stream)
-            .skip_while(|line| !is_error(line))
-            .take_while(|line| is_error(line) || line.starts_with([' ', '\t']));
-        let mut reason: Vec<_> = error.take(ERROR_LINES_MAX).collect();
-        if reason.is_empty() {
-            reason = last_lines(stream, LAST_LINES);
-        }
-        if reason.is_empty() {
-            return "no reason given".to_owned();
-        }
-        reason.into_iter().map(|line| shortened(line.trim())).collect::<Vec<_>>().join(" ")
+        package_error(&format!("{}\n{}", self.stdout, self.stderr)).unwrap_or_else(|| {
+            let lines = self.last_lines(LAST_LINES);
+            if lines.is_empty() {
+                return "no reason given".to_owned();
+            }
+            lines.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ")
+        })
     }
 
     /// Returns the last lines of standard output, followed by those of standard error.
     pub(super) fn end(&self) -> String {
-        let streams = [&self.stdout, &self.stderr].into_iter();
-        let lines = streams.flat_map(|stream| last_lines(stream, END_LINES));
-        lines.map(shortened).collect::<Vec<_>>().join("\n")
+        self.last_lines(END_LINES).join("\n")
     }
-}
 
-/// Returns the lines that are not empty. dpkg ends its lines with carriage returns too.
-fn lines(text: &str) -> impl DoubleEndedIterator<Item = &str> {
-    text.split(['\n', '\r']).filter(|line| !line.trim().is_empty())
-}
-
-fn last_lines(text: &str, count: usize) -> Vec<&str> {
-    let mut last: Vec<_> = lines(text).rev().take(count).collect();
-    last.reverse();
-    last
-}
-
-fn shortened(line: &str) -> String {
-    cut(line, LINE_CHARACTERS_MAX)
+    /// Returns the last lines with text of each stream. dpkg ends its lines with carriage returns too.
+    fn last_lines(&self, count: usize) -> Vec<String> {
+        let mut last = Vec::new();
+        for stream in [&self.stderr, &self.stdout] {
+            let lines = stream.rsplit(['\n', '\r']).filter(|line| !line.trim().is_empty());
+            last.extend(lines.take(count).map(|line| cut(line, LINE_CHARACTERS_MAX)));
+        }
+        last.reverse();
+        last
+    }
 }
 
 #[cfg(test)]
@@ -66,10 +50,14 @@ mod tests {
     }
 
     #[test]
-    fn reason_is_the_first_error_with_its_indented_lines() {
-        let dnf = "warning: old key\nError: \n Problem: conflicting requests\n  - nothing provides a\n\
-                   (try to add '--skip-broken')\nError: later\n";
-        assert_eq!(reason(dnf), "Error: Problem: conflicting requests - nothing provides a");
+    fn reason_of_a_failed_upgrade_is_on_standard_output() {
+        let stdout = include_str!("../../../puppet/tests/apt/upgrade.stdout").to_owned();
+        let stderr = include_str!("../../../puppet/tests/apt/upgrade.stderr").to_owned();
+
+        let reason = Output { code: 100, stdout, stderr }.reason();
+
+        assert!(reason.starts_with("dpkg: error processing package webshop"), "{reason}");
+        assert!(reason.contains("nginx: [emerg] unknown directive"), "{reason}");
     }
 
     #[test]
