@@ -1,6 +1,7 @@
 //! Sends the requests that a [`Window`] asks for, and passes it the replies.
 
 mod denials;
+mod rate;
 mod requests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -19,7 +20,7 @@ use super::window::{Change, EarlierStart, Window};
 use crate::client::{Client, ExchangeError, Sent};
 use crate::error::one_line;
 use crate::job::now_ms;
-use crate::reach::RouteWatch;
+use crate::reach::{RateWatch, RouteWatch};
 
 /// The time for which one step collects replies. Nodes that become due within it share a request, and so a
 /// signature, and their results share a write to the job's file.
@@ -47,6 +48,7 @@ pub(crate) struct Driver<'a> {
     requests: Requests<'a>,
     /// `None` if requests are sent to a region even while there is no route to it.
     routes: Option<RouteWatch<'a>>,
+    rate: RateWatch,
     /// The secrets that a node may repeat in the message of a reply.
     mask: Mask,
     /// The time since 1970 at which the driver was created, and that moment on the monotonic clock.
@@ -57,6 +59,8 @@ pub(crate) struct Driver<'a> {
     disturbed_at: Duration,
     /// The nodes that the next step may start.
     starting: Vec<Identity>,
+    /// True if further nodes wait only for the gateways to let the earlier ones pass.
+    has_deferred_starts: bool,
     /// False until the first nodes have started, for which the discovery has just shown the routes.
     has_started: bool,
     /// The latest poll that some nodes have not replied to.
@@ -111,11 +115,13 @@ impl<'a> Driver<'a> {
             window,
             requests,
             routes: None,
+            rate: RateWatch::default(),
             mask: Mask::default(),
             clock: (now, Instant::now()),
             open: BTreeMap::new(),
             disturbed_at: Duration::ZERO,
             starting: Vec::new(),
+            has_deferred_starts: false,
             has_started: false,
             lost_poll: None,
             lost_ping: None,
@@ -176,7 +182,8 @@ impl<'a> Driver<'a> {
             self.is_broken = self.error.is_some();
             self.error.get_or_insert(error);
         }
-        self.starting = self.window.startable();
+        self.choose_starts(client);
+        self.warnings.extend(self.rate.take_warnings());
         Step {
             changes: self.window.take_changes(),
             warnings: std::mem::take(&mut self.warnings),
@@ -233,6 +240,7 @@ impl<'a> Driver<'a> {
         // Replies that have arrived later are still unread, so their timeouts must not be judged yet.
         let read_until = self.time_of(until);
         self.window.advance(read_until);
+        Box::pin(self.watch_rate(client)).await?;
         self.examine_silence(read_until, client).await?;
         self.end_requests(read_until, client).await
     }
@@ -286,7 +294,7 @@ impl<'a> Driver<'a> {
 
     async fn send_pings(&mut self, client: &mut Client) -> Result<(), ExchangeError> {
         let now = self.now();
-        let nodes = self.window.take_pings(now);
+        let nodes = self.window.take_pings(now, |node| self.rate.admit(node, client));
         for (collective, nodes) in self.by_collective(nodes) {
             match self.send(Purpose::Ping, collective, &nodes, now, client).await {
                 Ok(()) => {}
@@ -302,7 +310,8 @@ impl<'a> Driver<'a> {
 
     async fn send_polls(&mut self, client: &mut Client) {
         let now = self.now();
-        for (poll, nodes) in self.window.take_polls(now) {
+        let polls = self.window.take_polls(now, |node| self.rate.admit(node, client));
+        for (poll, nodes) in polls {
             for (collective, nodes) in self.by_collective(nodes) {
                 let purpose = Purpose::Poll(poll.clone());
                 let sent = self.send(purpose, collective, &nodes, now, client).await;

@@ -77,7 +77,7 @@ fn drive(
                 window.on_ping_timeout(&node, now);
             }
         }
-        for node in window.take_pings(now) {
+        for node in window.take_pings(now, |_| true) {
             match answer(&node, &Request::Ping, now) {
                 Some(_) => window.on_pong(&node, now),
                 None => ignored.push((node, now)),
@@ -88,7 +88,7 @@ fn drive(
         for node in &nodes {
             answer(node, &Request::Start, now).inspect(|it| window.on_start_reply(node, it, now));
         }
-        for (poll, nodes) in window.take_polls(now) {
+        for (poll, nodes) in window.take_polls(now, |_| true) {
             for node in &nodes {
                 answer(node, &Request::Poll(poll.clone()), now)
                     .inspect(|it| window.on_poll_reply(node, it, now, now));
@@ -310,7 +310,7 @@ fn second_machine_with_the_same_name_is_not_hidden() {
         let exit = |code: u8| {
             reply(&node, 0, "OK", &json!({"initiated_at": 1, "handle": "h", "exitcode": code}))
         };
-        window.on_discovered();
+        window.on_discovered(|_| true);
         window.on_sent(&window.startable(), Duration::ZERO);
 
         window.on_start_reply(&node, &exit(0), SECOND);

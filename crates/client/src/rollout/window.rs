@@ -207,6 +207,10 @@ impl Window {
         self.nodes.get(name).is_some_and(|node| node.busy_since.is_some() && !node.has_ignored_ping)
     }
 
+    pub(super) fn names(&self) -> impl Iterator<Item = &Identity> {
+        self.nodes.keys()
+    }
+
     /// Returns the nodes that wait for their start.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = &Identity> {
         self.nodes.iter().filter(|(_, node)| node.is_waiting()).map(|(name, _)| name)
@@ -256,16 +260,25 @@ impl Window {
         }
     }
 
-    /// Returns the polls to send now, and notes that they were sent.
-    pub(super) fn take_polls(&mut self, now: Duration) -> Vec<(Poll, Vec<Identity>)> {
+    /// Returns the polls to send now, and notes that they were sent. Those that `admit` refuses stay due.
+    pub(super) fn take_polls(
+        &mut self,
+        now: Duration,
+        mut admit: impl FnMut(&Identity) -> bool,
+    ) -> Vec<(Poll, Vec<Identity>)> {
         let mut polls: Vec<(Poll, Vec<Identity>)> = Vec::new();
         if now < self.next_round || self.due.is_empty() {
             return polls;
         }
         self.next_round = now + ROUND;
         let reply_timeout = self.settings.reply_timeout;
-        let count = self.due.len().min(ROUND_POLLS_MAX);
-        for name in self.due.drain(..count).collect::<Vec<_>>() {
+        let mut names = Vec::new();
+        self.due.retain(|name| {
+            let is_taken = names.len() < ROUND_POLLS_MAX && admit(name);
+            names.extend(is_taken.then(|| name.clone()));
+            !is_taken
+        });
+        for name in names {
             self.update(&name, |node| {
                 if let Phase::Followed { watch, polled_at } = &mut node.phase {
                     *polled_at = Some(now);

@@ -1,5 +1,7 @@
 //! Sends the batches of a call, and collects their replies.
 
+mod rate;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -10,10 +12,11 @@ use tokio::time::Instant;
 use super::reversal::is_already_reversed;
 use super::{Call, CallError, INVALID_REPLY, Progress, Recipients, patience_for};
 use crate::client::{Exchange, Next, Targets, deadline};
+use crate::ddl::changes_nothing;
 use crate::discovery::Continue;
 use crate::job::{NodeResult, State};
 use crate::last_lines::LastLines;
-use crate::reach::{RouteWatch, SilenceWatch, Survey};
+use crate::reach::{RateWatch, RouteWatch, SilenceWatch, Survey};
 use crate::regions::ReplyOrigin;
 use crate::request::Ask;
 use crate::results::{Results, RpcReply, Stats, Status};
@@ -39,6 +42,9 @@ pub(super) struct Run<'a, 'c> {
     silent: BTreeSet<String>,
     /// The search for all nodes that an earlier batch has made.
     survey: Option<Survey>,
+    rate: RateWatch,
+    /// The nodes that were last sent the request, until the gateways are asked about them.
+    last_group: Vec<Identity>,
 }
 
 impl<'a, 'c> Run<'a, 'c> {
@@ -72,6 +78,8 @@ impl<'a, 'c> Run<'a, 'c> {
             recipients: Recipients::Awaited,
             silent: BTreeSet::new(),
             survey: None,
+            rate: RateWatch::default(),
+            last_group: Vec::new(),
         })
     }
 
@@ -93,6 +101,7 @@ impl<'a, 'c> Run<'a, 'c> {
         let pause = self.call.batches.map_or(Duration::ZERO, |batches| batches.pause);
         let Call { collective, ddl, action, .. } = self.call;
         let mut routes = RouteWatch::new(collective, &ddl.metadata.name, action);
+        let may_change = !changes_nothing(&ddl.metadata.name, action);
         let mut needs_pause = false;
         let groups = self.groups();
         for (index, &group) in groups.iter().enumerate() {
@@ -121,7 +130,20 @@ impl<'a, 'c> Run<'a, 'c> {
                 Targets::Nodes(_) | Targets::Broadcast | Targets::Service => group,
             };
             needs_pause = true;
-            self.send(group).await?;
+            let sent;
+            let group = match group {
+                // A query that a rate limit has refused can simply be repeated, so it is sent at once.
+                Targets::Nodes(batch)
+                    if self.exchange.is_acting() && may_change && !batch.is_empty() =>
+                {
+                    sent = Box::pin(self.send_in_groups(batch, progress)).await?;
+                    Targets::Nodes(&sent)
+                }
+                Targets::Nodes(_) | Targets::Broadcast | Targets::Service => {
+                    self.send(group).await?;
+                    group
+                }
+            };
             let mut watch = self.watch(group);
             let gathered = self.gather(group, watch.as_mut(), progress).await;
             if let Some(mut watch) = watch {

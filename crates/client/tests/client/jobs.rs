@@ -17,6 +17,7 @@ mod notes;
 mod observing;
 mod offline;
 mod piped;
+mod rate_limits;
 mod reasons;
 mod regions;
 mod returning;

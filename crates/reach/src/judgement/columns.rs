@@ -92,9 +92,9 @@ impl Judgement {
     }
 
     /// Returns the regions from which a gateway may have kept messages of the request, because there were too
-    /// many, or because it could not verify their caller.
+    /// many.
     pub fn limiting_regions(&self) -> BTreeSet<String> {
-        const REASONS: [&str; 3] = ["rate-limited", "verifier-busy", "caller-unproved"];
+        const REASONS: [&str; 2] = ["rate-limited", "verifier-busy"];
         self.regions(|row| {
             let Some(Delivery::Dropped(reason) | Delivery::Refused(reason)) = &row.delivery else {
                 return false;

@@ -25,6 +25,8 @@ pub(in crate::cli) struct Found {
     pub(in crate::cli) reach: Reach,
     /// True if the nodes answered. Otherwise they were only named.
     pub(in crate::cli) have_answered: bool,
+    /// Those of the named nodes that have just replied to a ping.
+    pub(in crate::cli) pinged: BTreeSet<Identity>,
     /// True if a list or another source named the nodes, and no broadcast has confirmed them.
     pub(in crate::cli) is_listed: bool,
     pub(in crate::cli) duration: Duration,

@@ -74,6 +74,7 @@ pub(super) async fn take(
     };
     // A signing service may refuse the ping, and still allow the action.
     let Some((mut present, absent)) = pinged else { return Ok(Vec::new()) };
+    found.pinged = present.iter().cloned().collect();
     found.reach.excluded = routes.as_ref().map(|routes| routes.excluded_regions());
     found.reach.leave_out_excluded(&mut present, purpose, session).await?;
     found.nodes.retain(|node| !found.reach.unexported.contains(node.as_str()));

@@ -94,9 +94,8 @@ impl ReqArgs {
         let settings = self.settings(plan, wait, &earlier, session.client);
         let nodes = std::mem::take(&mut chosen.found.nodes);
         let mut window = Window::new(settings, nodes);
-        if chosen.found.have_answered {
-            window.on_discovered();
-        }
+        let Found { have_answered, pinged, .. } = &chosen.found;
+        window.on_discovered(|node| *have_answered || pinged.contains(node));
         let mut reserve = std::mem::take(&mut chosen.reserve).into_iter();
         let requests = Requests {
             agent: &self.agent,

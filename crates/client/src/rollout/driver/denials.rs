@@ -5,9 +5,11 @@
 //!
 //! | request | the node is silent | a gateway has denied it |
 //! |---|---|---|
-//! | ping | the node is absent | the node starts without a ping; also if a rate limit has dropped it |
+//! | ping | the node is absent | the node starts without a ping |
 //! | start | the result is unknown, and the node keeps its slot | the node has not run |
 //! | poll | the command waits for the node | the result is unknown, and the node is polled no more |
+//!
+//! A ping that a rate limit has refused is repeated.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -20,7 +22,7 @@ use super::Driver;
 use super::requests::{OpenRequest, Purpose};
 use crate::client::{Client, ExchangeError, Sent};
 use crate::discovery::PING_AGENT;
-use crate::reach::{Denials, denials};
+use crate::reach::{Denials, denials, may_be_in};
 
 /// The time after which an unanswered start is examined, unless it has timed out before.
 const START_EXAMINED_AFTER: Duration = Duration::from_secs(10);
@@ -78,7 +80,7 @@ impl Driver<'_> {
         }
         let mut denials = Denials::default();
         if let Some(sent) = sent.filter(|_| passes_gateway) {
-            denials = self.ask_gateways(sent, &purpose, client).await?;
+            denials = self.ask_gateways(sent, &purpose, &nodes, client).await?;
             // Further replies may have arrived meanwhile.
             let awaited = self.open.get(&subscription).map(|request| &request.awaited);
             nodes.retain(|node| awaited.is_some_and(|awaited| awaited.contains(node)));
@@ -120,41 +122,45 @@ impl Driver<'_> {
         denials: &Denials,
         client: &Client,
     ) {
-        let closed = &denials.denied() | &denials.limited;
+        let denied = denials.denied();
         for node in nodes {
             if !self.window.awaits_pong(node, sent_at) {
                 continue;
             }
-            // A listed node that has never replied may be in any region.
-            let may_be_online = match client.region(node.as_str()) {
-                Some(region) => closed.contains(region),
-                None => !closed.is_empty() && !client.is_local(node.as_str()),
+            let is_in = |regions: &BTreeSet<String>| {
+                regions.iter().any(|region| may_be_in(node, region, client))
             };
-            if may_be_online {
+            if is_in(&denied) {
                 self.window.start_without_ping(node);
+            } else if is_in(&denials.limited) {
+                self.window.ping_again(node);
             } else {
                 self.window.on_ping_timeout(node, self.now());
             }
         }
     }
 
-    async fn ask_gateways(
+    /// Returns a request as the policies of gateways see it.
+    pub(super) fn intent(&self, purpose: &Purpose, client: &Client) -> Intent {
+        let (agent, action) = match purpose {
+            Purpose::Ping => (PING_AGENT, None),
+            Purpose::Start => (self.requests.agent, Some(self.requests.action)),
+            Purpose::Poll(poll) => (self.requests.agent, Some(poll.action)),
+        };
+        let caller = client.signer().caller().to_string();
+        Intent { caller, agent: agent.to_owned(), action: action.map(str::to_owned) }
+    }
+
+    /// Returns the denials of a request to which the `silent` nodes have not replied, and notes any rate limit.
+    pub(super) async fn ask_gateways(
         &mut self,
         sent: Sent,
         purpose: &Purpose,
+        silent: &[Identity],
         client: &mut Client,
     ) -> Result<Denials, ExchangeError> {
-        let intent = |agent: &str, action: Option<&str>| Intent {
-            caller: client.signer().caller().to_string(),
-            agent: agent.to_owned(),
-            action: action.map(str::to_owned),
-        };
-        let work = intent(self.requests.agent, Some(self.requests.action));
-        let request = match purpose {
-            Purpose::Ping => intent(PING_AGENT, None),
-            Purpose::Start => work.clone(),
-            Purpose::Poll(poll) => intent(self.requests.agent, Some(poll.action)),
-        };
+        let (request, work) = (self.intent(purpose, client), self.intent(&Purpose::Start, client));
+        let sent_at = sent.at;
         let mut deferred = VecDeque::new();
         let denials = denials(sent, request, work, client, &mut deferred).await;
         deferred.into_iter().for_each(|event| self.on_event(event, client));
@@ -164,7 +170,9 @@ impl Driver<'_> {
                 self.disturbed_at = self.now();
                 Ok(Denials::default())
             }
-            result => result,
+            result => {
+                result.inspect(|it| self.rate.on_report(&it.limited, sent_at, silent, client))
+            }
         }
     }
 }

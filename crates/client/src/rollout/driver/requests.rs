@@ -40,6 +40,8 @@ pub(super) struct OpenRequest {
     pub(super) sent: Option<Sent>,
     /// True once the driver has looked into the silence of the awaited nodes.
     pub(super) is_examined: bool,
+    /// True once it has looked for a rate limit, which it does earlier.
+    pub(super) is_rate_checked: bool,
 }
 
 impl Driver<'_> {
@@ -79,6 +81,7 @@ impl Driver<'_> {
                 replied: BTreeSet::new(),
                 sent: client.last_sent.clone(),
                 is_examined: false,
+                is_rate_checked: false,
             };
             self.open.insert(subscription, request);
         }

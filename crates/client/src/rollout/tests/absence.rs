@@ -64,7 +64,7 @@ fn row_of_offline_nodes_hardly_delays_the_next_one() {
 
     for now in [0, 500, 1000].map(Duration::from_millis) {
         window.advance(now);
-        rounds.push(window.take_pings(now).len());
+        rounds.push(window.take_pings(now, |_| true).len());
     }
 
     assert_eq!(rounds, [1, 2, 4]);

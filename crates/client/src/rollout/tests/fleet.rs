@@ -106,11 +106,11 @@ impl Fleet {
             }
             window.on_sent(&nodes, self.now);
             nodes.into_iter().for_each(|node| self.send(node, Request::Start));
-            for node in window.take_pings(self.now) {
+            for node in window.take_pings(self.now, |_| true) {
                 pings.push((node.clone(), self.now));
                 self.send(node, Request::Ping);
             }
-            for (poll, nodes) in window.take_polls(self.now) {
+            for (poll, nodes) in window.take_polls(self.now, |_| true) {
                 nodes.into_iter().for_each(|node| self.send(node, Request::Poll(poll.clone())));
             }
             self.now += STEP;

@@ -11,6 +11,7 @@ use antiphon_wire::Identity;
 
 use super::node::Phase;
 use super::{Change, Window};
+use crate::groups::GROUP_MAX;
 
 /// The time after which the window no longer counts on the reply to a ping.
 const EXPECTED_WITHIN: Duration = Duration::from_millis(500);
@@ -20,21 +21,23 @@ const LEAD: Duration = Duration::from_secs(1);
 const VALID_FOR: Duration = Duration::from_secs(3);
 /// The shortest pause between the timeout of a node's first ping and its second one.
 const SECOND_TRY_AFTER: Duration = Duration::from_secs(10);
-/// Limit on the pings that are sent at once, so that their replies cannot overwhelm the connection.
-const PINGS_MAX: usize = 1000;
 
 impl Window {
-    /// Notes that the waiting nodes have just replied to a discovery. If they all start at once, they then
-    /// need no ping.
-    pub(crate) fn on_discovered(&mut self) {
+    /// Notes the waiting nodes that have just replied to a discovery or a ping. If all nodes start at once,
+    /// these need no further ping.
+    pub(crate) fn on_discovered(&mut self, has_replied: impl Fn(&Identity) -> bool) {
         if self.settings.batches.is_none() {
-            let names: Vec<_> = self.waiting().cloned().collect();
+            let names: Vec<_> = self.waiting().filter(|it| has_replied(it)).cloned().collect();
             names.iter().for_each(|name| self.start_without_ping(name));
         }
     }
 
-    /// Returns the nodes to ping now, and notes that they were pinged.
-    pub(in crate::rollout) fn take_pings(&mut self, now: Duration) -> Vec<Identity> {
+    /// Returns the nodes to ping now, and notes that they were pinged. Those that `admit` refuses keep their turns.
+    pub(in crate::rollout) fn take_pings(
+        &mut self,
+        now: Duration,
+        mut admit: impl FnMut(&Identity) -> bool,
+    ) -> Vec<Identity> {
         let resting = self.resting_slots.iter().filter(|until| **until > now + LEAD).count();
         let taken = self.tally.slots + resting + self.indexes.ready.len();
         let free = self.size().saturating_sub(taken);
@@ -42,8 +45,8 @@ impl Window {
             return Vec::new();
         }
         let wanted = free.saturating_add(self.tally.late).saturating_sub(self.tally.pinged);
-        let queue = self.indexes.queue.iter().take(wanted.min(PINGS_MAX));
-        let names: Vec<_> = queue.map(|(_, name)| name.clone()).collect();
+        let queue = self.indexes.queue.iter().map(|(_, name)| name).filter(|name| admit(name));
+        let names: Vec<_> = queue.take(wanted.min(GROUP_MAX)).cloned().collect();
         for name in &names {
             self.update(name, |node| {
                 node.phase = Phase::Pinged { at: now, is_late: false };
@@ -108,8 +111,8 @@ impl Window {
         missed.map(|(name, _)| name)
     }
 
-    /// Returns true if all nodes start at once, and further replies are expected at any moment. They then
-    /// share one request, whose replies can be spread over several connections to the broker.
+    /// Returns true if all nodes start at once, and further replies are expected at any moment. Those of
+    /// the client's region then share one request, whose replies can be spread over several connections to the broker.
     pub(super) fn is_gathering(&self) -> bool {
         self.settings.batches.is_none() && self.tally.pinged + self.indexes.queue.len() > 0
     }

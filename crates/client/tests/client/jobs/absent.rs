@@ -77,10 +77,10 @@ async fn site_that_drops(reason: &'static str, script: Script) -> (Site, String)
 }
 
 #[tokio::test(start_paused = true)]
-async fn node_starts_without_a_ping_only_if_a_rule_of_a_gateway_drops_that() {
+async fn node_starts_without_a_ping_only_if_a_policy_of_a_gateway_drops_that() {
     let without_pings: Script =
         |name, body| if body == "ping" { Vec::new() } else { puppet_node(name, body) };
-    for (reason, starts) in [("policy-accept", 1), ("rate-limited", 1), ("no-route", 0)] {
+    for (reason, starts) in [("policy-accept", 1), ("rate-limited", 0), ("no-route", 0)] {
         let (site, options) = site_that_drops(reason, without_pings).await;
 
         let ended = site.roll_out(&options).await;
