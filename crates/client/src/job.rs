@@ -45,6 +45,7 @@ mod labels;
 mod name;
 mod nodes;
 mod open;
+mod overview;
 mod preview;
 mod progress;
 mod record;
@@ -70,12 +71,13 @@ pub use error::JobError;
 use file::JobFile;
 pub(crate) use file::{Access, Content};
 pub(crate) use folder::{Folder, has_chosen_name, is_stored, name_of_stored};
-use header::Header;
-pub(crate) use header::{Definition, Inputs};
+pub(crate) use header::{Definition, Header, Inputs};
 pub(crate) use holder::Locks;
 pub(crate) use inheritance::{Inheritance, Origin, stored_origin};
 pub(crate) use name::JobName;
 pub(crate) use open::{JobSettings, Work};
+use overview::CacheEntry;
+pub(crate) use overview::Overview;
 use progress::is_askable;
 pub(crate) use progress::{Progress, Search, Standing};
 pub(crate) use record::NeededList;
@@ -165,6 +167,11 @@ impl Job {
 
     pub(crate) fn definition(&self) -> Option<&Definition> {
         self.header.as_ref()?.definition()
+    }
+
+    /// Returns the action without its inputs, such as `req puppet disable`.
+    pub(crate) fn action(&self) -> Option<&str> {
+        self.header.as_ref().map(Header::action).or(self.work.as_ref().map(|work| &*work.action))
     }
 
     pub(crate) fn is_playbook(&self) -> bool {
@@ -384,7 +391,12 @@ impl Job {
         self.has_just_finished |= has_finished;
         self.store_and_apply_records(
             has_finished.then(|| Record::FinishedMs(now_ms())).into_iter().collect(),
-        )
+        )?;
+        let stored = self.path().filter(|path| name_of_stored(path).is_some());
+        let entry =
+            stored.zip(self.header.as_ref()).and_then(|(path, it)| CacheEntry::of(path, it));
+        entry.inspect(|entry| entry.write(&self.progress));
+        Ok(())
     }
 
     /// Removes the stored file.

@@ -2,6 +2,7 @@
 
 mod dismiss;
 mod document;
+mod forget;
 mod retry;
 mod text;
 
@@ -14,6 +15,7 @@ use clap::{Args, Subcommand};
 pub use dismiss::DismissArgs;
 use document::ListedJob;
 pub use document::{JobDocument, JobsDocument};
+use forget::ForgetArgs;
 pub use retry::RetryArgs;
 use text::Notices;
 
@@ -22,7 +24,7 @@ use super::playbook::{holds_nodes, review_content, review_job};
 use super::{CommandError, FormatArgs, Verdict, conclude};
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::job::{Content, Folder, Job, JobError, JobName, Locks, State, Successor};
+use crate::job::{Folder, Job, JobError, JobName, Locks, Overview, State, Successor};
 use crate::one_line;
 use crate::outcome::{end_of_hold, undos};
 use crate::playbook::Store;
@@ -55,8 +57,8 @@ pub enum JobsCommand {
     Retry(RetryArgs),
     /// Let a job finish without certain nodes, or without a region
     Dismiss(DismissArgs),
-    /// Remove a job; running its command again would then repeat the action on all nodes
-    Forget(JobArgs),
+    /// Remove jobs; running their commands again would then repeat the action on all nodes
+    Forget(ForgetArgs),
 }
 
 /// Options of a command for one job.
@@ -109,10 +111,10 @@ fn list(
     let mut successors = Vec::new();
     for name in folder.names()? {
         let file = folder.path(&name);
-        match read(folder, &name, environment) {
-            Ok(content) => {
-                jobs.push(ListedJob::new(&file, &content, locks.holder(&file)));
-                successors.extend(Successor::new(&name, &content));
+        match folder.overview(&name, |content| review_content(content, environment)) {
+            Ok((header, overview)) => {
+                successors.extend(Successor::new(&name, &header, &overview));
+                jobs.push(ListedJob::new(&header, overview, locks.holder(&file)));
             }
             // Another command has just evicted it.
             Err(JobError::Unknown { .. }) => {}
@@ -131,13 +133,6 @@ fn list(
     Ok(verdict)
 }
 
-/// Reads a job, even if a command is using it.
-fn read(folder: &Folder, name: &JobName, environment: &Environment) -> Result<Content, JobError> {
-    let mut content = folder.read(name)?;
-    review_content(&mut content, environment);
-    Ok(content)
-}
-
 /// Opens and locks a job, to change it.
 fn open(folder: &Folder, name: &JobName, environment: &Environment) -> Result<Job, JobError> {
     let mut job = Job::load_by_name(folder, name)?;
@@ -153,9 +148,11 @@ impl JobArgs {
         environment: &Environment,
     ) -> Result<(), CommandError> {
         let name: JobName = self.name.parse()?;
-        let content = read(folder, &name, environment)?;
+        let mut content = folder.read(&name)?;
+        review_content(&mut content, environment);
         let (file, progress) = (folder.path(&name), &content.progress);
-        let job = ListedJob::new(&file, &content, Locks::read().holder(&file));
+        let overview = Overview::new(&file, progress);
+        let job = ListedJob::new(&content.header, overview, Locks::read().holder(&file));
         let text = if self.format.is_document() {
             self.format.write(&JobDocument::new(job, progress), 2)
         } else {
@@ -171,25 +168,6 @@ impl JobArgs {
             )
         };
         Ok(console.print(&text)?)
-    }
-
-    fn forget(&self, folder: &Folder, console: &mut Console) -> Result<(), CommandError> {
-        let name: JobName = self.name.parse()?;
-        // A damaged job can be removed too.
-        let content = folder.read(&name).ok();
-        folder.forget(&name)?;
-        let effect = if name.is_generated() {
-            ""
-        } else {
-            "; running its command again would repeat the action on all nodes"
-        };
-        console.say(&format!("Job {name} is forgotten{effect}"));
-        if self.format.is_document() {
-            let jobs =
-                content.iter().map(|content| ListedJob::new(&folder.path(&name), content, None));
-            console.print(&self.format.write(&JobsDocument { jobs: jobs.collect() }, 2))?;
-        }
-        Ok(())
     }
 }
 

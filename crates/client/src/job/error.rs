@@ -86,7 +86,7 @@ pub enum JobError {
     },
     /// There is no room for a further named job.
     #[error(
-        "there are already {max} named jobs; remove old ones with antiphon jobs forget NAME, but first check that nothing runs their commands any more, because that would start them again"
+        "there are already {max} named jobs that have not expired; remove some with antiphon jobs forget NAME..., but first check that nothing runs their commands any more, because that would start them again"
     )]
     TooMany {
         /// The limit.

@@ -24,6 +24,7 @@ use tempfile::NamedTempFile;
 
 use super::error::{JobError, failed};
 use super::header::Header;
+use super::overview::CacheEntry;
 use super::progress::Progress;
 use super::record::{NODES_MAX, Record};
 
@@ -100,6 +101,7 @@ impl JobFile {
     }
 
     pub(super) fn remove(self) -> Result<(), JobError> {
+        CacheEntry::remove(&self.path);
         fs::remove_file(&self.path).map_err(failed("remove", &self.path))
     }
 

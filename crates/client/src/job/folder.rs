@@ -9,13 +9,14 @@ use std::time::Duration;
 
 use super::error::{JobError, failed};
 use super::file::{self, Access, Content, DRAFT_PREFIX, JobFile};
-use super::header::Inputs;
+use super::header::{Header, Inputs};
 use super::name::{JobName, stem};
 use crate::environment::Environment;
 
 const NAME: &str = "jobs";
 const EXTENSION: &str = "job";
-/// Limit on the jobs that users have named. They are never evicted, so a further one is refused.
+/// Limit on the named jobs that have not expired. A further one is refused. Expired ones are not evicted either,
+/// because their files keep a forgotten cron entry from starting over.
 const NAMED_MAX: usize = 1000;
 /// Limit on the other jobs. Beyond it, those of the action with the most jobs are evicted.
 const UNNAMED_MAX: usize = 200;
@@ -82,7 +83,14 @@ impl Folder {
         self.create()?;
         let mut names = self.names()?;
         names.retain(|name| !name.is_generated());
-        if names.len() >= NAMED_MAX {
+        let now_ms = super::now_ms();
+        let is_expired = |name: &JobName| {
+            let header = file::read_header(&self.path(name));
+            header.as_ref().and_then(Header::definition).is_some_and(|it| it.is_expired(now_ms))
+        };
+        if names.len() >= NAMED_MAX
+            && names.iter().filter(|it| !is_expired(it)).count() >= NAMED_MAX
+        {
             return Err(JobError::TooMany { max: NAMED_MAX });
         }
         Ok(())

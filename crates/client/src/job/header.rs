@@ -127,6 +127,10 @@ impl InputsDigest {
         Self { salt, hmac_sha256: HEXLOWER.encode(digest.as_ref()) }
     }
 
+    pub(super) fn salt(&self) -> &str {
+        &self.salt
+    }
+
     fn matches(&self, inputs: &Value) -> bool {
         *self == Self::new(inputs, self.salt.clone())
     }

@@ -9,7 +9,9 @@
 use super::file::{JobFile, read_header};
 use super::header::Header;
 use super::record::Record;
-use super::{Access, Content, Folder, Job, JobError, JobName, Origin, Progress, Selection, Work};
+use super::{
+    Access, Content, Folder, Job, JobError, JobName, Origin, Overview, Progress, Selection, Work,
+};
 
 /// A job that changes the nodes of an earlier one.
 #[derive(Clone, Debug)]
@@ -21,8 +23,8 @@ pub(crate) struct Successor {
 
 impl Successor {
     /// Returns a stored job as a successor, unless it has no `--from-job` or its action only reads.
-    pub(crate) fn new(name: &JobName, Content { header, progress }: &Content) -> Option<Self> {
-        let origin = progress.inheritance.as_ref()?.origin.clone();
+    pub(crate) fn new(name: &JobName, header: &Header, overview: &Overview) -> Option<Self> {
+        let origin = overview.origin.clone()?;
         let action = header.action().to_owned();
         Work::may_change(&action).then(|| Self { name: name.clone(), action, origin })
     }
@@ -89,7 +91,8 @@ impl Folder {
         // A job that the user has named comes first.
         others.sort_by_key(JobName::is_generated);
         others.iter().find_map(|other| {
-            let successor = Successor::new(other, &self.read(other).ok()?)?;
+            let (header, overview) = self.overview(other, |_| {}).ok()?;
+            let successor = Successor::new(other, &header, &overview)?;
             successor.follows(&name, begun_ms).then_some(successor)
         })
     }

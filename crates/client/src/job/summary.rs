@@ -5,7 +5,7 @@ use std::path::Path;
 
 use antiphon_output::human;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::progress::Progress;
 use super::scope::{Gap, Scope};
@@ -18,7 +18,7 @@ const OPEN_NAMED: usize = 20;
 const DONE_NAMED: usize = 10;
 
 /// The state of a stored job.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JobSummary {
     /// The name, for --job and antiphon jobs.
     pub name: String,
@@ -57,22 +57,27 @@ pub struct JobSummary {
     /// The run of a playbook whose failure keeps the job from asking nodes; null if the job is not held.
     #[schemars(extend("$comment" = "since 0.7.0"))]
     pub held_by: Option<String>,
-    /// The number of the done nodes that have a step left to undo.
     #[serde(skip)]
+    breakdown: Breakdown,
+}
+
+/// The facts that only the texts for people need.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Breakdown {
+    /// The number of the done nodes that have a step left to undo.
     done_but_not_undone: usize,
     /// The number of the failed nodes on which Puppet is disabled.
-    #[serde(skip)]
     disabled: usize,
     /// The regions that have done nodes. Empty if the region of one of these nodes is not known.
-    #[serde(skip)]
     done_regions: Vec<String>,
+    /// The regions that are still to be searched, each with the reason.
+    open_regions: Vec<String>,
     /// True if a program or a webhook is left to undo.
-    #[serde(skip)]
     has_local_undo: bool,
 }
 
 /// A region that is still to be searched.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OpenRegion {
     /// The name.
     pub region: String,
@@ -82,34 +87,35 @@ pub struct OpenRegion {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(extend("$comment" = "since 0.7.0"))]
     pub unexpected: bool,
-    /// The region with the reason why it is open, for people.
-    #[serde(skip)]
-    reason: String,
 }
 
 impl JobSummary {
     pub(crate) fn new(file: &Path, progress: &Progress) -> Self {
-        let regions = match &progress.scope {
+        let open = match &progress.scope {
             Scope::Everywhere => None,
-            Scope::Regions(open) => {
-                Some(open.iter().map(|(region, gap)| OpenRegion::new(region, *gap)).collect())
-            }
+            Scope::Regions(open) => Some(open),
         };
+        let regions = open
+            .map(|open| open.iter().map(|(region, gap)| OpenRegion::new(region, *gap)).collect());
         let finished = progress.is_finished();
         let done_regions: Option<BTreeSet<_>> =
             progress.in_state(State::Done).map(|node| progress.regions.of(node)).collect();
-        Self {
+        let breakdown = Breakdown {
+            done_but_not_undone: progress.done_but_not_undone(),
+            disabled: progress.disabled_nodes().count(),
             done_regions: done_regions.into_iter().flatten().map(str::to_owned).collect(),
-            name: file.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
+            open_regions: open.into_iter().flatten().map(|(it, gap)| describe(it, *gap)).collect(),
+            has_local_undo: progress.undos.open.iter().any(|run| run.on_this_host),
+        };
+        Self {
+            breakdown,
+            name: name_in(file),
             file: file.to_string_lossy().into_owned(),
             finished,
             counts: progress.counts(),
             passed: progress.count(|state| state == State::Passed),
             undone: progress.count(|state| state == State::Undone),
             not_undone: progress.not_undone_nodes().len(),
-            done_but_not_undone: progress.done_but_not_undone(),
-            disabled: progress.disabled_nodes().count(),
-            has_local_undo: progress.undos.open.iter().any(|run| run.on_this_host),
             may_not_match: progress.count(|state| state == State::Absent),
             regions,
             covered_regions: progress.covered.iter().cloned().collect(),
@@ -119,11 +125,22 @@ impl JobSummary {
         }
     }
 
+    pub(super) fn breakdown(&self) -> &Breakdown {
+        &self.breakdown
+    }
+
+    /// Completes a summary that was read from JSON, for the job that is now in this file.
+    pub(super) fn restore(&mut self, file: &Path, breakdown: Breakdown) {
+        self.name = name_in(file);
+        self.file = file.to_string_lossy().into_owned();
+        self.breakdown = breakdown;
+    }
+
     /// Returns what the job has achieved, for people: `12 done in ap, eu, us`.
     pub(crate) fn done(&self) -> String {
-        let regions = match self.done_regions.len() {
+        let regions = match self.breakdown.done_regions.len() {
             0 => String::new(),
-            1..=DONE_NAMED => format!(" in {}", self.done_regions.join(", ")),
+            1..=DONE_NAMED => format!(" in {}", self.breakdown.done_regions.join(", ")),
             count => format!(" in {count} regions"),
         };
         format!("{} done{regions}", self.counts.done)
@@ -140,49 +157,69 @@ impl JobSummary {
     /// Returns what keeps the job from being finished, for people. For a finished job, returns the number
     /// of hosts with steps left to undo, so that a daily check still reports it.
     pub(crate) fn left(&self) -> String {
-        let NodeCounts { failed, silent, running, missed, .. } = self.counts;
-        let counts = [
-            (failed - self.undone - self.disabled, "failed"),
-            (self.disabled, "with Puppet disabled"),
-            (self.undone, "undone"),
-            (self.done_but_not_undone, "with a step to undo"),
-            (self.passed, "passed only some steps"),
-            (silent, "silent"),
-            (running, "running"),
-            (missed - self.may_not_match, "missed"),
+        let mut parts = self.troubled_nodes();
+        parts.extend(with_numbers([
+            (self.counts.missed - self.may_not_match, "missed"),
             (self.may_not_match, "missed that may not match"),
-        ];
-        let counts = counts.into_iter().filter(|(count, _)| *count > 0);
-        let mut parts: Vec<_> = counts.map(|(count, state)| format!("{count} {state}")).collect();
-        match &self.regions {
-            None => parts.push("any nodes that the discovery has missed".to_owned()),
-            Some(regions) if regions.is_empty() => {}
-            Some(regions) => {
-                parts.push(some_nodes(regions.iter().map(|it| it.reason.as_str()), OPEN_NAMED));
-            }
+        ]));
+        let regions = &self.breakdown.open_regions;
+        if self.regions.is_none() {
+            parts.push("any nodes that the discovery has missed".to_owned());
+        } else if !regions.is_empty() {
+            parts.push(some_nodes(regions.iter().map(String::as_str), OPEN_NAMED));
         }
-        let not_undone = self.not_undone + usize::from(self.has_local_undo);
+        let not_undone = self.not_undone + usize::from(self.breakdown.has_local_undo);
         if parts.is_empty() && not_undone > 0 {
             parts.push(format!("{not_undone} not undone"));
         }
         if parts.is_empty() { "nothing".to_owned() } else { parts.join(", ") }
     }
+
+    /// Returns the regions that are still to be searched, each with the reason.
+    pub(crate) fn open_regions(&self) -> &[String] {
+        &self.breakdown.open_regions
+    }
+
+    /// Returns the numbers of the nodes that have got the request and keep the job open, such as `2 failed`.
+    pub(crate) fn troubled_nodes(&self) -> Vec<String> {
+        let NodeCounts { failed, silent, running, .. } = self.counts;
+        let Breakdown { disabled, done_but_not_undone, .. } = self.breakdown;
+        let counts = [
+            (failed - self.undone - disabled, "failed"),
+            (disabled, "with Puppet disabled"),
+            (self.undone, "undone"),
+            (done_but_not_undone, "with a step to undo"),
+            (self.passed, "passed only some steps"),
+            (silent, "silent"),
+            (running, "running"),
+        ];
+        with_numbers(counts).collect()
+    }
 }
 
 impl OpenRegion {
     fn new(region: &str, gap: Gap) -> Self {
-        let reason = match gap {
-            Gap::Unreached => format!("{region} not reached"),
-            Gap::Unnamed(0) => format!("any nodes in {region} that the discovery has missed"),
-            Gap::Unnamed(count) => format!("{} in {region}", human::count(count, "unnamed node")),
-            Gap::Unlisted => format!("{region} has no node list"),
-            Gap::Unexpected => format!("{region} no longer expected"),
-        };
-        Self {
-            region: region.to_owned(),
-            unnamed: gap.nodes(),
-            unexpected: gap == Gap::Unexpected,
-            reason,
-        }
+        Self { region: region.to_owned(), unnamed: gap.nodes(), unexpected: gap == Gap::Unexpected }
     }
+}
+
+/// Returns a region with the reason why it is open, for people.
+fn describe(region: &str, gap: Gap) -> String {
+    match gap {
+        Gap::Unreached => format!("{region} not reached"),
+        Gap::Unnamed(0) => format!("any nodes in {region} that the discovery has missed"),
+        Gap::Unnamed(count) => format!("{} in {region}", human::count(count, "unnamed node")),
+        Gap::Unlisted => format!("{region} has no node list"),
+        Gap::Unexpected => format!("{region} no longer expected"),
+    }
+}
+
+/// Returns the states that have nodes, each after their number.
+fn with_numbers<const N: usize>(counts: [(usize, &str); N]) -> impl Iterator<Item = String> {
+    let counts = counts.into_iter().filter(|(count, _)| *count > 0);
+    counts.map(|(count, state)| format!("{count} {state}"))
+}
+
+fn name_in(file: &Path) -> String {
+    file.file_stem().unwrap_or_default().to_string_lossy().into_owned()
 }

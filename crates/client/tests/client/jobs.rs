@@ -10,6 +10,7 @@ mod grouped;
 mod holds;
 mod identity;
 mod listed;
+mod listing;
 mod logs;
 mod missed;
 mod named;

@@ -1,14 +1,13 @@
 //! The documents of `antiphon jobs`.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use antiphon_playbook::HERE;
 use antiphon_wire::Identity;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::job::{Content, JobSummary, Progress, Reason, State, format_rfc3339, now_ms};
+use crate::job::{Header, JobSummary, Overview, Progress, Reason, State, format_rfc3339, now_ms};
 
 /// The stored jobs of this user on this machine, the latest first.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -130,15 +129,15 @@ struct LeftOut<'a> {
 
 impl ListedJob {
     pub(super) fn new(
-        file: &Path,
-        Content { header, progress }: &Content,
+        header: &Header,
+        Overview { summary, finished_ms, runs, .. }: Overview,
         locked_by: Option<u32>,
     ) -> Self {
         let definition = header.definition();
         let user = definition.map(|definition| &definition.user);
         let now_ms = now_ms();
         Self {
-            summary: JobSummary::new(file, progress),
+            summary,
             action: header.action().to_owned(),
             selection: definition.map(|definition| definition.selection.describe()),
             user: user.map(|user| user.account.clone()),
@@ -147,8 +146,8 @@ impl ListedJob {
             age_ms: definition.map(|definition| now_ms.saturating_sub(definition.begun_ms)),
             expires: definition.map(|definition| format_rfc3339(definition.expires_ms())),
             expired: definition.is_some_and(|definition| definition.is_expired(now_ms)),
-            finished_at: progress.finished_ms.map(format_rfc3339),
-            runs: progress.runs.iter().cloned().collect(),
+            finished_at: finished_ms.map(format_rfc3339),
+            runs,
             locked_by,
             begun_ms: definition.map(|definition| definition.begun_ms),
             users: user.map(|user| user.describe()),

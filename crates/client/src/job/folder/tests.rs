@@ -159,3 +159,43 @@ mod slow {
         assert_eq!(stored.progress, *job.progress());
     }
 }
+
+#[test]
+fn expired_jobs_do_not_count_but_keep_their_names() {
+    let home = Home::new();
+    let first = home.named("deploy-0").unwrap().path().unwrap().to_owned();
+    let lifetime = format!("\"lifetime_ms\":{}", 7 * 86_400_000);
+    let expired = fs::read_to_string(&first).unwrap().replace(&lifetime, "\"lifetime_ms\":0");
+    for number in 0..NAMED_MAX {
+        fs::write(first.with_file_name(format!("deploy-{number}.job")), &expired).unwrap();
+    }
+
+    home.named("one-more").unwrap();
+
+    assert!(matches!(home.named("deploy-7"), Err(JobError::Expired { .. })));
+}
+
+#[test]
+fn overview_is_read_instead_of_the_nodes_until_the_job_changes() {
+    let home = Home::new();
+    let (folder, name) = (home.folder(), "big".parse().unwrap());
+    let nodes: Vec<Identity> = (0..2000).map(|it| format!("n{it}").parse().unwrap()).collect();
+    let overview = || {
+        let mut was_read = false;
+        let (_, overview) = folder.overview(&name, |_| was_read = true).unwrap();
+        (overview.summary.left(), was_read)
+    };
+    let mut job = home.named("big").unwrap();
+    add(&mut job, &nodes);
+    job.save_and_mark_if_finished().unwrap();
+    assert_eq!(overview(), ("2000 missed".to_owned(), false));
+
+    // A command that is killed, or one of an earlier release, stores no overview.
+    job.import_node_state(nodes[..5].to_vec(), State::Failed).unwrap();
+    drop(job);
+    let left = "5 failed, 1995 missed".to_owned();
+    assert_eq!([overview(), overview()], [(left.clone(), true), (left, false)]);
+
+    folder.forget(&name).unwrap();
+    assert_eq!(fs::read_dir(folder.0.join(".overviews")).unwrap().count(), 0);
+}
