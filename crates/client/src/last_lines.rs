@@ -1,49 +1,73 @@
 //! Finds the lines that explain why a command, or an exec of Puppet, has failed, among the outputs of its result.
 
+use antiphon_puppet::package_error;
 use serde_json::{Map, Value};
 
 use crate::puppet_run::{EXEC_OUTPUT, without_node};
 use crate::text::{cut_middle, without_colours};
 
-/// The outputs that may explain a failure. The first one with any text counts.
-const SOURCES: [(&str, Keeping); 3] =
-    [(EXEC_OUTPUT, Keeping::Stored), ("stderr", Keeping::Stored), ("stdout", Keeping::OnlyShown)];
-const LINES_MAX: usize = 3;
+const STDERR: &str = "stderr";
+const STDOUT: &str = "stdout";
+/// The number of lines that are kept from the end of standard error.
+const ERROR_LINES: usize = 3;
+/// The same for standard output. apt prints the reason there, followed by four lines of summary.
+const OUTPUT_LINES: usize = 6;
+/// Limit on the lines of an exec, which a result of `--wait` has already chosen.
+const EXEC_LINES_MAX: usize = 7;
 /// The number of characters that a long line keeps from its start, and again from its end.
 const HALF_LINE_CHARACTERS: usize = 150;
 
 /// The last lines with text that a failed command has printed, with a placeholder for the name of its node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LastLines {
+    /// The lines of standard output, followed by those of standard error or of the exec.
     lines: Vec<String>,
-    keeping: Keeping,
-}
-
-/// The places in which an output may appear.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Keeping {
-    /// Jobs and HTML reports too.
-    Stored,
-    /// Only the command's own output, because people print secrets there.
-    #[default]
-    OnlyShown,
+    /// The number of those from standard output. Jobs and HTML reports omit them, because people print
+    /// secrets there.
+    from_stdout: usize,
+    /// The error of a package manager, if the command has ended with one.
+    package_error: Option<String>,
 }
 
 impl LastLines {
     /// Reads the outputs of a failure. Secrets must be masked already, because a part of one would not be found.
     pub(crate) fn of(node: &str, outputs: &Map<String, Value>) -> Self {
-        let read = |(name, keeping): (&str, Keeping)| {
-            let lines = outputs.get(name)?.as_str()?.lines().rev().map(|line| shorten(line, node));
-            let mut lines: Vec<_> = lines.filter(|line| !line.is_empty()).take(LINES_MAX).collect();
+        let text = |name: &str| outputs.get(name).and_then(Value::as_str).unwrap_or_default();
+        let last = |name: &str, count: usize| {
+            let lines = text(name).lines().rev().map(|line| shorten(line, node));
+            let mut lines: Vec<_> = lines.filter(|line| !line.is_empty()).take(count).collect();
             lines.reverse();
-            (!lines.is_empty()).then_some(Self { lines, keeping })
+            lines
         };
-        SOURCES.into_iter().find_map(read).unwrap_or_default()
+        let mut lines = last(STDOUT, OUTPUT_LINES);
+        let mut from_stdout = lines.len();
+        lines.extend(last(STDERR, ERROR_LINES));
+        lines.extend(last(EXEC_OUTPUT, EXEC_LINES_MAX));
+        // An earlier error does not count if the command has gone on, and failed for another reason.
+        let has_ended_with_error = lines.last().is_some_and(|line| package_error(line).is_some());
+        let whole =
+            || without_colours(&[STDOUT, STDERR, EXEC_OUTPUT].map(text).join("\n")).into_owned();
+        let package_error = has_ended_with_error.then(whole).as_deref().and_then(package_error);
+        let package_error = package_error.map(|error| shorten(&error, node));
+        // dpkg goes on with other packages and with triggers, which may fill the last lines.
+        let is_shown = |error: &str| lines.iter().any(|line| error.starts_with(line.as_str()));
+        if let Some(error) =
+            package_error.clone().filter(|error| from_stdout > 0 && !is_shown(error))
+        {
+            lines.insert(0, error);
+            from_stdout += 1;
+        }
+        Self { lines, from_stdout, package_error }
+    }
+
+    /// Reads a text that has both streams of a program.
+    pub(crate) fn of_mixed(node: &str, printed: &str) -> Self {
+        Self::of(node, &Map::from_iter([(STDERR.to_owned(), printed.into())]))
     }
 
     /// Returns true if this output has what a command has printed.
     pub(crate) fn is_source(output: &str) -> bool {
-        SOURCES.iter().any(|(name, _)| *name == output)
+        [EXEC_OUTPUT, STDERR, STDOUT].contains(&output)
     }
 
     pub(crate) fn lines(&self) -> &[String] {
@@ -58,11 +82,18 @@ impl LastLines {
 
     /// Returns a message for a job or an HTML report, followed on its line by the lines that these may keep.
     pub(crate) fn stored_with(&self, message: &str) -> String {
-        match self.keeping {
-            Keeping::Stored => format!("{message}: {}", self.lines.join(" | ")),
-            Keeping::OnlyShown => message.to_owned(),
-        }
+        with_lines(message, self.lines.get(self.from_stdout..).unwrap_or_default())
     }
+
+    /// Returns a message followed on its line by the likeliest reason, for a screen.
+    pub(crate) fn summary_with(&self, message: &str) -> String {
+        let last = || self.lines.get(self.from_stdout.saturating_sub(1)..).unwrap_or_default();
+        with_lines(message, self.package_error.as_ref().map_or_else(last, std::slice::from_ref))
+    }
+}
+
+fn with_lines(message: &str, lines: &[String]) -> String {
+    if lines.is_empty() { message.to_owned() } else { format!("{message}: {}", lines.join(" | ")) }
 }
 
 fn shorten(line: &str, node: &str) -> String {
@@ -83,15 +114,31 @@ mod tests {
     #[test]
     fn last_three_lines_with_text_are_kept() {
         let lines = of("out", "a\nb\r\n\n\u{1b}[31mc on web1\n d\n\u{1b}[0m\n");
-        assert_eq!(lines.below("exit code 1"), "exit code 1\nb\nc on NODE\nd");
+        assert_eq!(lines.below("exit code 1"), "exit code 1\nout\nb\nc on NODE\nd");
         assert_eq!(lines.stored_with("exit code 1"), "exit code 1: b | c on NODE | d");
     }
 
     #[test]
-    fn standard_output_is_shown_if_there_is_no_error_but_never_stored() {
+    fn standard_output_is_shown_but_never_stored() {
         let lines = of("disk full\n", " \n");
         assert_eq!(lines.below("exit code 1"), "exit code 1\ndisk full");
         assert_eq!(lines.stored_with("exit code 1"), "exit code 1");
+    }
+
+    #[test]
+    fn reason_of_a_failed_upgrade_is_shown_however_much_dpkg_prints_after_it() {
+        let stdout = include_str!("../../puppet/tests/apt/upgrade.stdout");
+        let stderr = include_str!("../../puppet/tests/apt/upgrade.stderr");
+        let triggers = "Processing triggers for man-db (2.11.2-2) ...\r\n".repeat(9);
+        for stdout in
+            [stdout.to_owned(), stdout.replace("Errors were", &(triggers + "Errors were"))]
+        {
+            let lines = of(&stdout, stderr);
+            for shown in [lines.below("failed"), lines.summary_with("failed")] {
+                assert_eq!(shown.matches("nginx: [emerg] unknown directive").count(), 1, "{shown}");
+            }
+            assert_eq!(lines.stored_with("failed"), format!("failed: {}", stderr.trim()));
+        }
     }
 
     #[test]

@@ -15,14 +15,18 @@
 //! count. With `--job`, so does a run that has ended before it had asked all that it had chosen. It exits
 //! with **3** if no node has answered and no region is missing, unless a named job remains.
 
+mod brief;
 mod leftovers;
 mod lines;
 mod majority;
 mod steps;
 mod verdict;
 
+use std::collections::BTreeSet;
+
 use antiphon_errors::Exit;
 
+pub(crate) use brief::Failure;
 pub(crate) use leftovers::Leftovers;
 pub(crate) use lines::WITHOUT_GATEWAY;
 pub(crate) use steps::{Detail, end_of_hold, steps, undos};
@@ -39,6 +43,10 @@ pub(crate) struct Ending<'a> {
     pub(crate) shortfall: &'a Shortfall,
     pub(crate) job: JobUse<'a>,
     pub(crate) options: Options,
+    /// The commonest failure. It is shown only at a terminal.
+    pub(crate) failure: Option<Failure>,
+    /// The nodes that have ignored the command's pings, besides those in the shortfall.
+    pub(crate) offline: BTreeSet<String>,
 }
 
 /// The way in which the user runs a command.
@@ -104,7 +112,8 @@ pub(crate) fn decide(ending: &Ending<'_>) -> Outcome {
     };
     let is_unconfirmed = ending.job().is_some_and(Job::has_new_unconfirmed_nodes);
     let exit = if exit == Exit::Good && is_unconfirmed { Exit::Warning } else { exit };
-    Outcome { exit, lines: lines::closing(ending) }
+    let is_brief = ending.options.is_at_terminal && ending.is_unfinished(exit);
+    Outcome { exit, lines: if is_brief { brief::closing(ending) } else { lines::closing(ending) } }
 }
 
 /// Returns the exit code for the whole job. It has the results of this run's nodes too.
@@ -143,6 +152,28 @@ impl Ending<'_> {
             JobUse::None => None,
             JobUse::Exceptions(job) | JobUse::Run(JobRun { job, .. }) => Some(job),
         }
+    }
+
+    /// Returns true if the command has failed, or has left work for a later one.
+    fn is_unfinished(&self, exit: Exit) -> bool {
+        match &self.job {
+            JobUse::Run(run) if run.job.is_named_by_job_option() => {
+                !run.job.progress().is_finished()
+            }
+            JobUse::Run(run) => exit != Exit::Good || lines::file_to_offer(run, self).is_some(),
+            JobUse::None | JobUse::Exceptions(_) => exit != Exit::Good,
+        }
+    }
+
+    /// Returns true if the command has stopped short of nodes that may well be online.
+    fn is_cut_short(&self) -> bool {
+        let JobUse::Run(JobRun { job, .. }) = &self.job else { return false };
+        let progress = job.progress();
+        let is_braked =
+            job.excess_failures().is_some() || job.is_at_limit() || progress.hold.is_some();
+        (is_braked && progress.needs_search())
+            || job.has_pending_nodes()
+            || self.options.is_interrupted
     }
 
     /// Returns true if failures keep the command from asking further nodes, by `--stop-at` or a hold.

@@ -1,5 +1,7 @@
 //! Ends a command: saves its job, and prints the lines that [`outcome`](crate::outcome) decides.
 
+use std::collections::BTreeSet;
+
 use antiphon_errors::Exit;
 
 use super::CommandError;
@@ -7,7 +9,7 @@ use super::session::Session;
 use crate::console::Console;
 use crate::job::Job;
 use crate::one_line;
-use crate::outcome::{Ending, JobRun, JobUse, Offer, Options, Outcome, Run, Verdict, decide};
+use crate::outcome::{Ending, JobRun, JobUse, Offer, Options, Run, Verdict, decide};
 use crate::shortfall::Shortfall;
 
 /// Ends a command whose nodes have this result. Returns its exit code.
@@ -17,20 +19,18 @@ pub(super) fn with_result(
     job: JobUse<'_>,
     console: &mut Console,
 ) -> Exit {
-    print_outcome(nodes, shortfall, job, console).exit
+    let (options, offline) = (options(console), BTreeSet::new());
+    print_outcome(&Ending { nodes, shortfall, job, options, failure: None, offline }, console)
 }
 
-fn print_outcome(
-    nodes: Verdict,
-    shortfall: &Shortfall,
-    job: JobUse<'_>,
-    console: &mut Console,
-) -> Outcome {
-    let options =
-        Options { is_at_terminal: console.progress, is_interrupted: console.stop.is_cancelled() };
-    let outcome = decide(&Ending { nodes, shortfall, job, options });
+fn options(console: &Console) -> Options {
+    Options { is_at_terminal: console.progress, is_interrupted: console.stop.is_cancelled() }
+}
+
+fn print_outcome(ending: &Ending<'_>, console: &mut Console) -> Exit {
+    let outcome = decide(ending);
     outcome.lines.iter().for_each(|line| console.say(line));
-    outcome
+    outcome.exit
 }
 
 /// Ends a command that has found nothing. Returns its error, which mentions missing regions.
@@ -72,7 +72,14 @@ pub(super) fn with_job<E>(
         settings.and_then(|settings| job.store(settings).err()).map(|error| one_line(&error));
     let job_run = JobRun { job: &job, run, is_strict: client.is_strict, save_error, store_error };
     let nodes = *result.as_ref().unwrap_or(&Verdict::Partial);
-    let outcome = print_outcome(nodes, shortfall, JobUse::Run(job_run), session.console);
-    session.remind_after(&outcome.lines);
-    result.map(|_| outcome.exit)
+    let ending = Ending {
+        nodes,
+        shortfall,
+        job: JobUse::Run(job_run),
+        options: options(session.console),
+        failure: session.take_commonest_failure(job.progress()),
+        offline: std::mem::take(&mut session.offline),
+    };
+    let exit = print_outcome(&ending, session.console);
+    result.map(|_| exit)
 }

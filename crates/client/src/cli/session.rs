@@ -1,13 +1,13 @@
 //! The client and the console of one command.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::client::Client;
 use crate::console::Console;
-use crate::render::Layout;
-use crate::text::{clean_line, cut, height_at_terminal};
-
-const REMINDER_LINES_MAX: usize = 3;
+use crate::job::Progress;
+use crate::outcome::Failure;
+use crate::render::{Layout, wording_of_message};
+use crate::text::clean_line;
 
 /// The means by which a command asks nodes, and talks to its user.
 pub(super) struct Session<'a> {
@@ -17,20 +17,12 @@ pub(super) struct Session<'a> {
     pub(super) dismissed_regions: BTreeSet<String>,
     /// True if the user has asked for a table of all nodes, with `--group` or `--wait`.
     pub(super) prints_table: bool,
-    /// The message that follows the closing lines of the command.
-    pub(super) last_line: Option<String>,
-    pub(super) reminder: Option<Reminder>,
-    /// The missed nodes that a warning after the table will name. Limit: the names in that warning.
-    pub(super) named_after_table: Vec<String>,
+    /// The reason for each node that has failed in this run, for the closing lines. Empty without a terminal.
+    pub(super) failures: BTreeMap<String, String>,
+    /// The nodes that have ignored the command's pings, which the closing lines name.
+    pub(super) offline: BTreeSet<String>,
     /// The notes that were printed. Limit: a few for each region.
     notes: BTreeSet<String>,
-}
-
-/// The part of a table that is printed again if the closing lines push it off the screen.
-pub(super) struct Reminder {
-    pub(super) text: String,
-    /// The lines that the terminal has left below the table.
-    pub(super) free_lines: usize,
 }
 
 impl<'a> Session<'a> {
@@ -40,29 +32,23 @@ impl<'a> Session<'a> {
             console,
             dismissed_regions: BTreeSet::new(),
             prints_table: false,
-            last_line: None,
-            reminder: None,
-            named_after_table: Vec::new(),
+            failures: BTreeMap::new(),
+            offline: BTreeSet::new(),
             notes: BTreeSet::new(),
         }
     }
 
-    /// Prints the last line of the command, if it has one.
+    /// Prints the commonest failure of a command without a job, because it may have scrolled away.
     pub(super) fn end(&mut self) {
-        if let Some(line) = self.last_line.take() {
-            self.console.say(&line);
+        if let Some(failure) = self.take_commonest_failure(&Progress::default()) {
+            self.console.say(&failure.line());
         }
     }
 
-    /// Prints the reminder, unless the screen has room for these closing lines.
-    pub(super) fn remind_after(&mut self, lines: &[String]) {
-        let Some((reminder, terminal)) = self.reminder.take().zip(self.client.terminal) else {
-            return;
-        };
-        let lines = lines.iter().map(String::as_str);
-        if height_at_terminal(lines, terminal.columns) > reminder.free_lines {
-            self.console.say(&cut(&reminder.text, REMINDER_LINES_MAX * terminal.columns));
-        }
+    /// Returns the commonest failure of this run and of a job. Returns `None` without a terminal.
+    pub(super) fn take_commonest_failure(&mut self, job: &Progress) -> Option<Failure> {
+        let failures = std::mem::take(&mut self.failures);
+        self.console.progress.then(|| Failure::commonest(job, &failures, wording_of_message))?
     }
 
     /// Returns the layout of standard output.

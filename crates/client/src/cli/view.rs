@@ -5,12 +5,11 @@ mod census;
 use std::collections::BTreeSet;
 use std::io::Write as _;
 
-use antiphon_output::human;
 use antiphon_wire::Identity;
 
 pub(super) use self::census::{Fleet, Replies};
 use super::options::GroupArgs;
-use super::session::{Reminder, Session};
+use super::session::Session;
 use super::{CommandError, FormatArgs, Verdict, region};
 use crate::console::Console;
 use crate::ddl::Action;
@@ -31,8 +30,6 @@ const SURROUNDING_LINES: usize = 6;
 const CLOSING_LINES: usize = 4;
 /// The number of lines that a table gets even at a small terminal.
 const TABLE_LINES_MIN: usize = 8;
-/// The number of nodes that the last line about failures names.
-const FAILED_NAMED: usize = 2;
 /// The number of waiting nodes that the closing lines are sure to name.
 const WAITING_NAMED: usize = 100;
 /// The number of names in the warning about nodes that share a name.
@@ -163,7 +160,7 @@ impl View {
 
     async fn table(&self, fleet: &Fleet<'_>, stream: Stream, session: &mut Session<'_>) -> String {
         let own_region = region::of_gateways(session.client).await;
-        let Session { client, console, named_after_table, .. } = session;
+        let Session { client, console, offline, .. } = session;
         let has_regions = own_region.is_some() || fleet.has_other_regions(client);
         let own_region = own_region.or_else(|| client.own_region.clone());
         let own_region = own_region.as_deref().unwrap_or(region::LOCAL);
@@ -183,25 +180,32 @@ impl View {
         // Messages then follow on the same screen.
         let terminal = client.terminal.filter(|_| console.progress);
         let names_missed = terminal.is_none()
-            || !names_all_missed(&shortfall.missed, named_after_table, &client.job, &groups);
-        let form = Form { space, has_regions, names_failures, names_missed, style: console.style };
-        let Table { text, commonest_failure } = Table::of(&groups, form);
-        let taken = SURROUNDING_LINES + text.lines().count();
-        session.reminder = commonest_failure.zip(terminal).map(|(text, terminal)| Reminder {
-            text,
-            free_lines: terminal.lines.saturating_sub(taken),
-        });
-        text
+            || !names_all_missed(&shortfall.missed, offline, &client.job, &groups);
+        // The results of `--wait` cannot be asked for again without repeating the work.
+        let follows_whole = stream == Stream::Out && fleet.is_followed();
+        let style = console.style;
+        let form = Form { space, has_regions, names_failures, names_missed, follows_whole, style };
+        let Table { text, is_cut } = Table::of(&groups, form);
+        if !is_cut || !follows_whole {
+            return text;
+        }
+        let whole = Table::of(&groups, Form { space: None, names_missed: true, ..form });
+        format!("{}\n{text}", whole.text)
     }
 }
 
-/// Returns true if the lines after the table name all missed nodes that it has. `warned` are those in a warning.
-fn names_all_missed(missed: &Missed, warned: &[String], job: &Job, groups: &Groups<'_>) -> bool {
+/// Returns true if the lines after the table name all missed nodes that it has. `offline` are those that ignored a ping.
+fn names_all_missed(
+    missed: &Missed,
+    offline: &BTreeSet<String>,
+    job: &Job,
+    groups: &Groups<'_>,
+) -> bool {
     // Later runs of a job also name the nodes for which it waits.
     let states = [State::Missed, State::Absent].into_iter().filter(|_| job.has_earlier_runs());
     let waiting = states.flat_map(|state| job.progress().in_state(state).take(WAITING_NAMED));
     let mut named: BTreeSet<_> = missed.names_in_lines().collect();
-    named.extend(warned.iter().map(String::as_str).chain(waiting.map(Identity::as_str)));
+    named.extend(offline.iter().map(String::as_str).chain(waiting.map(Identity::as_str)));
     let rows = [Status::Missed, Status::MaybeMissed].map(|status| groups.others.get(&status));
     rows.into_iter().flatten().all(|members| {
         members.unnamed.is_empty() && members.nodes.iter().all(|node| named.contains(node.name))
@@ -224,20 +228,11 @@ pub(super) fn verdict(results: &Results, console: &mut Console) -> Verdict {
     Verdict::Partial
 }
 
-/// Lets a command at a terminal end with a line about its failed nodes, because their messages are printed
-/// first and may have scrolled away. The closing lines of a named job count them already.
+/// Lets a command at a terminal end with its commonest failure, because the messages are printed first and may
+/// have scrolled away.
 pub(super) fn mention_failures(fleet: &Fleet<'_>, session: &mut Session<'_>) {
-    let failed = fleet.failed();
-    // The failures that only outputs show get their own warning.
-    let is_warned_of = matches!(fleet.replies, Replies::Action(results) if results.replies.iter().all(|reply| reply.status.is_ok()));
-    if !failed.is_empty()
-        && !is_warned_of
-        && session.console.progress
-        && !session.client.job.is_named_by_job_option()
-    {
-        let count = human::count(failed.len() as u64, "node");
-        let names = some_nodes(failed, FAILED_NAMED);
-        session.last_line = Some(format!("warning: {count} failed: {names}"));
+    if session.console.progress {
+        session.failures = fleet.failures();
     }
 }
 

@@ -1,6 +1,9 @@
 //! The last lines of a command: what it has missed, what is left of its job, and the next steps.
+//!
+//! At a terminal, [`brief`](super::brief) replaces them if the command has failed or is unfinished.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use antiphon_output::{human, quoted};
 use antiphon_wire::Identity;
@@ -26,6 +29,10 @@ const MESSAGES_SHOWN: usize = 10;
 /// refuses another selection.
 pub(crate) const WITHOUT_GATEWAY: &str = "note: no gateway lists the offline nodes, so the job can finish without them; to include them in future jobs, use --nodes or --dm puppetdb";
 
+/// The step for the nodes that a strict command has missed.
+pub(super) const CHECK_MISSED_NODES: &str =
+    "Check these nodes. To continue without one, list it in a file and add --except FILE";
+
 /// Returns the closing lines of a command.
 pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
     let mut lines = Vec::new();
@@ -36,11 +43,7 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
             lines.extend(gaps(ending));
         }
         JobUse::Run(run) => {
-            lines.extend(run.save_error.iter().map(|error| {
-                format!(
-                    "warning: {error}; later commands may report nodes as silent, so keep this output"
-                )
-            }));
+            lines.extend(storage_warnings(run));
             lines.extend(nothing_sent(run));
             lines.extend(silent_nodes(run.job));
             lines.extend(open_nodes(run.job, ending));
@@ -64,8 +67,21 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
     lines
 }
 
+/// Returns the warnings about a job's file that could not be written.
+pub(super) fn storage_warnings(run: &JobRun<'_>) -> impl Iterator<Item = String> {
+    let unsaved = run.save_error.iter().map(|error| {
+        format!("warning: {error}; later commands may report nodes as silent, so keep this output")
+    });
+    let unstored = run.store_error.iter().map(|error| {
+        format!(
+            "warning: cannot record which nodes got the request, so --except cannot finish this job: {error}; set XDG_STATE_HOME to a writable directory"
+        )
+    });
+    unsaved.chain(unstored)
+}
+
 /// Returns the line for a run that has started no node, because its exit code may still be 0.
-fn nothing_sent(JobRun { job, run, .. }: &JobRun<'_>) -> Option<String> {
+pub(super) fn nothing_sent(JobRun { job, run, .. }: &JobRun<'_>) -> Option<String> {
     // The command has reported this when it opened the job.
     let was_finished =
         job.is_named_by_job_option() && job.progress().is_finished() && !job.has_just_finished();
@@ -86,12 +102,18 @@ fn gaps(ending: &Ending<'_>) -> Vec<String> {
         return lines;
     }
     lines.extend(advice_on_nodes(shortfall));
-    lines.extend(shortfall.lack_of_lists(|_| true).map(|cause| {
-        format!(
-            "warning: {cause}, so missed nodes may go unnoticed; name the nodes with --nodes, or omit --strict"
-        )
-    }));
+    lines.extend(lack_of_lists(ending));
     lines
+}
+
+/// Returns the warning for a strict command without `--job` that cannot know all nodes.
+pub(super) fn lack_of_lists(ending: &Ending<'_>) -> Option<String> {
+    let applies =
+        ending.shortfall.is_strict && !ending.job().is_some_and(Job::is_named_by_job_option);
+    let cause = ending.shortfall.lack_of_lists(|_| true).filter(|_| applies)?;
+    Some(format!(
+        "warning: {cause}, so missed nodes may go unnoticed; name the nodes with --nodes, or omit --strict"
+    ))
 }
 
 /// Returns the steps for the nodes that a strict command has missed. It fills in no name of a node,
@@ -100,10 +122,7 @@ fn advice_on_nodes(shortfall: &Shortfall) -> Vec<String> {
     if shortfall.missed.nodes.is_empty() {
         return Vec::new();
     }
-    let mut lines = vec![
-        "  Check these nodes. To continue without one, list it in a file and add --except FILE"
-            .to_owned(),
-    ];
+    let mut lines = vec![format!("  {CHECK_MISSED_NODES}")];
     let regions = shortfall.missed.nodes.keys().filter(|region| *region != UNKNOWN_REGION);
     let region = match regions.collect::<Vec<_>>().as_slice() {
         [] => return lines,
@@ -127,7 +146,7 @@ fn shows_missed_nodes(ending: &Ending<'_>) -> bool {
 }
 
 /// Returns the steps for the warnings about missing regions, if these make the command fail.
-fn advice_on_regions(ending: &Ending<'_>) -> Option<String> {
+pub(super) fn advice_on_regions(ending: &Ending<'_>) -> Option<String> {
     let regions = ending.shortfall.regions_to_allow()?;
     Some(format!(
         "If regions stay missing, send the warning to an operator, or accept it with --allow-missing-regions {}",
@@ -171,10 +190,15 @@ fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
     // The result of a first run shows these nodes already.
     let missed = waiting(State::Missed)
         .filter(|node| job.has_earlier_runs() && !shown.contains(node.as_str()));
+    let (offline, not_asked): (Vec<_>, Vec<_>) =
+        missed.partition(|node| !ending.is_cut_short() || ending.offline.contains(node.as_str()));
     lines.extend(
-        names(missed)
+        names(offline.into_iter())
             .map(|nodes| format!("The request has not been sent to these nodes yet: {nodes}")),
     );
+    if !not_asked.is_empty() {
+        lines.push(format!("Not asked yet: {}", human::count(not_asked.len() as u64, "node")));
+    }
     lines.extend(messages(job, State::Missed));
     let absent =
         waiting(State::Absent).filter(|_| job.has_earlier_runs() || job.is_named_by_job_option());
@@ -232,13 +256,9 @@ fn standing(job: &Job, ending: &Ending<'_>) -> Vec<String> {
 }
 
 /// Returns the nodes that are left, unless something has kept this run from nodes that it could have reached.
-fn leftovers(job: &Job, ending: &Ending<'_>) -> Option<Leftovers> {
-    let is_braked = job.excess_failures().is_some() || job.is_at_limit();
-    let is_cut_short = (is_braked && job.progress().needs_search())
-        || job.has_pending_nodes()
-        || ending.options.is_interrupted
-        || ending.lacks_region_or_source();
-    Leftovers::of(job.progress()).filter(|_| !is_cut_short)
+pub(super) fn leftovers(job: &Job, ending: &Ending<'_>) -> Option<Leftovers> {
+    Leftovers::of(job.progress())
+        .filter(|_| !ending.is_cut_short() && !ending.lacks_region_or_source())
 }
 
 fn steps_for_leftovers(name: &str, job: &Job, leftovers: Leftovers) -> Vec<String> {
@@ -273,12 +293,12 @@ fn purpose_of_details(job: &Job, ending: &Ending<'_>) -> &'static str {
 }
 
 /// Returns a warning for each run that has steps left to undo.
-fn reminders(job: &Job) -> impl Iterator<Item = String> {
+pub(super) fn reminders(job: &Job) -> impl Iterator<Item = String> {
     undos(job.progress()).into_iter().map(|line| format!("warning: {line}"))
 }
 
 /// Returns the step for the nodes and regions that a named job has not reached yet, if a run can help.
-fn wait_or_widen(job: &Job) -> Option<&'static str> {
+pub(super) fn wait_or_widen(job: &Job) -> Option<&'static str> {
     let progress = job.progress();
     let waits_for_new_nodes = progress.count(State::is_waiting) > progress.retried().count();
     if has_results_to_fetch(progress) {
@@ -312,17 +332,11 @@ fn reason_to_stop_at(job: &Job) -> Option<String> {
     ))
 }
 
-/// Returns the option that finishes a job without a name.
-fn offer(JobRun { job, run, store_error, .. }: &JobRun<'_>, ending: &Ending<'_>) -> Vec<String> {
-    if let Some(error) = store_error {
-        return vec![format!(
-            "warning: cannot record which nodes got the request, so --except cannot finish this job: {error}; set XDG_STATE_HOME to a writable directory"
-        )];
-    }
-    // The option alone would not continue such a job.
-    if majority::has_stopped(job) {
-        return retries_before_rerun(job, ending);
-    }
+/// Returns the file with which `--except` finishes a job without a name, if the command should offer that.
+pub(super) fn file_to_offer<'a>(
+    JobRun { job, run, .. }: &JobRun<'a>,
+    ending: &Ending<'_>,
+) -> Option<&'a Path> {
     let is_watched = ending.options.is_at_terminal || ending.options.is_interrupted;
     let is_wanted = match run.offer {
         Offer::Never => false,
@@ -332,9 +346,17 @@ fn offer(JobRun { job, run, store_error, .. }: &JobRun<'_>, ending: &Ending<'_>)
         }
     };
     // If no node was asked, the same command finishes the job without any option.
-    let Some(path) = job.path().filter(|_| is_wanted && job.progress().excludes_any()) else {
-        return Vec::new();
-    };
+    job.path().filter(|_| is_wanted && job.progress().excludes_any())
+}
+
+/// Returns the option that finishes a job without a name.
+fn offer(run: &JobRun<'_>, ending: &Ending<'_>) -> Vec<String> {
+    let job = run.job;
+    // The option alone would not continue such a job.
+    if majority::has_stopped(job) {
+        return retries_before_rerun(job, ending);
+    }
+    let Some(path) = file_to_offer(run, ending) else { return Vec::new() };
     let purpose = if has_results_to_fetch(job.progress()) {
         "To ask for the missing results and reach any remaining nodes, without repeating a run"
     } else {

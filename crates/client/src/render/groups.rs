@@ -42,6 +42,8 @@ pub(crate) struct Form {
     pub(crate) names_failures: bool,
     /// False if missed nodes are only counted, because the lines after the table name them.
     pub(crate) names_missed: bool,
+    /// True if the whole table is printed above a shortened one.
+    pub(crate) follows_whole: bool,
     pub(crate) style: Style,
 }
 
@@ -56,8 +58,8 @@ pub(crate) struct Space {
 #[derive(Debug)]
 pub(crate) struct Table {
     pub(crate) text: String,
-    /// The line to print at a terminal if later messages push the table off the screen.
-    pub(crate) commonest_failure: Option<String>,
+    /// True if it leaves something out to fit the screen.
+    pub(crate) is_cut: bool,
 }
 
 /// The rows of a table. Only those with values or with messages can be too many for a screen.
@@ -83,7 +85,7 @@ impl Table {
 
     fn new(layout: &Layout<'_>, lines: impl IntoIterator<Item = String>) -> Self {
         let lines = [layout.header()].into_iter().chain(lines);
-        Self { text: lines.map(|line| line + "\n").collect(), commonest_failure: None }
+        Self { text: lines.map(|line| line + "\n").collect(), is_cut: false }
     }
 }
 

@@ -156,7 +156,7 @@ async fn table_follows_the_blocks_only_if_they_have_filled_a_terminal() {
         let ended = run_in(&mut client, LINE, environment).await;
         assert_eq!(ended.out, piped.out);
         assert_eq!(rows(&ended.err).contains(&"3.0.9-1 1 1 - - db1.far.ap".to_owned()), has_table);
-        assert!(ended.err.ends_with("\nwarning: 1 node failed: bad\n"), "{ended:?}");
+        assert!(ended.err.contains("Failed on bad: no luck\n"), "{ended:?}");
     }
     let redirected = run_in(&mut client, LINE, Environment::default().with_terminal(80, 10)).await;
     assert_eq!(redirected.err, piped.err);
@@ -201,7 +201,7 @@ fn eight_ten(name: &str, body: &Value) -> Vec<String> {
     if body == "ping" {
         return silent(name, body);
     }
-    vec![ok(body, json!({"ensure": "8.10", "stdout": "8.10\n"}))]
+    vec![ok(body, json!({"ensure": "8.10", "stdout": "8.10\n", "exitcode": 0}))]
 }
 
 #[tokio::test(start_paused = true)]

@@ -9,6 +9,7 @@ mod following;
 mod grouped;
 mod holds;
 mod identity;
+mod last_screen;
 mod listed;
 mod listing;
 mod logs;

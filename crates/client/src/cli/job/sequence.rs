@@ -16,10 +16,12 @@ use super::{begin, notes, open, store};
 use crate::cli::discovery::{DiscoveryMethod, Found};
 use crate::cli::session::Session;
 use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
+use crate::client::Client;
 use crate::discovery::{Source, Wanted};
-use crate::job::{Access, Acting, Job, JobSettings, MajorityRule, StopRule, Work};
+use crate::job::{Access, Acting, Job, JobSettings, MajorityRule, State, StopRule, Work};
 use crate::limit::{Limit, Pick};
 use crate::outcome::{Offer, Run};
+use crate::regions::ReplyOrigin;
 
 /// One run of a job, as the command line describes it.
 pub(in crate::cli) struct JobRunPlan<'a> {
@@ -149,6 +151,7 @@ impl JobRunPlan<'_> {
         if is_stored && !chosen.found.nodes.is_empty() {
             store(&mut job, session.client);
         }
+        session.offline = chosen.offline(&job, session.client);
         // The client marks each batch as asked in this job before it publishes the batch.
         session.client.job = job;
         let result = Box::pin(steps.send_action_and_print_results(&mut chosen, session)).await;
@@ -185,6 +188,15 @@ impl JobRunPlan<'_> {
 }
 
 impl ChosenNodes {
+    /// Returns the nodes that have not replied to a ping, or that the job waits for and the search has not found.
+    fn offline(&self, job: &Job, client: &Client) -> BTreeSet<String> {
+        let has_searched = job.has_earlier_runs() && !self.found.method.is_empty();
+        let unfound = job.other_nodes_in_state(State::Missed).filter(|node| {
+            has_searched && client.regions.origin_of(node.as_str()) == ReplyOrigin::Unknown
+        });
+        self.absent.iter().chain(unfound).map(ToString::to_string).collect()
+    }
+
     /// Keeps the candidates that were not chosen as the reserve, unless they are offline or not
     /// exported.
     fn keep_unchosen_as_reserve(&mut self, mut candidates: Vec<Identity>, pick: Pick) {

@@ -10,6 +10,7 @@ use crate::grouping::{Blind, Census, Node, Status};
 use crate::job::{Gap, Reason, Scope, State};
 use crate::last_lines::LastLines;
 use crate::missed::{MissedInRegion, UNKNOWN_REGION};
+use crate::puppet_run::without_node;
 use crate::regions::ReplyOrigin;
 use crate::render::TaskReply;
 use crate::results::{Results, RpcReply};
@@ -53,21 +54,34 @@ impl Fleet<'_> {
         client.regions.has_remote() || !missing.regions.is_empty() || !missing.away.is_empty()
     }
 
-    /// Returns the names of the nodes that have reported a failure.
-    pub(super) fn failed(&self) -> BTreeSet<&str> {
+    /// Returns the nodes that have reported a failure, each with the reason on one line.
+    pub(super) fn failures(&self) -> BTreeMap<String, String> {
         match &self.replies {
             Replies::Action(results) => {
                 let failed = results.replies.iter().filter(|reply| {
                     !results.has_succeeded(reply)
                         && matches!(status_of_failure(reply, results), Status::Failed(_))
                 });
-                failed.map(|reply| reply.sender.as_str()).collect()
+                let explain = |reply: &RpcReply| {
+                    let in_outputs = results.failure_in_outputs(reply);
+                    let message = without_node(
+                        in_outputs.as_deref().unwrap_or(reply.reason()),
+                        &reply.sender,
+                    );
+                    LastLines::of(&reply.sender, &reply.data).summary_with(&message)
+                };
+                failed.map(|reply| (reply.sender.clone(), explain(reply))).collect()
             }
-            Replies::Task(replies) => replies
-                .iter()
-                .filter(|reply| reply.outcome.state == tasks::State::Failed)
-                .map(|reply| reply.outcome.node.as_str())
-                .collect(),
+            Replies::Task(replies) => {
+                let failed = replies.iter().filter(|it| it.outcome.state == tasks::State::Failed);
+                let explain = |reply: &TaskReply<'_>| {
+                    let (message, printed) =
+                        reply.message.split_once('\n').unwrap_or((&reply.message, ""));
+                    let node = reply.outcome.node.as_str();
+                    LastLines::of_mixed(node, printed).summary_with(&without_node(message, node))
+                };
+                failed.map(|reply| (reply.outcome.node.to_string(), explain(reply))).collect()
+            }
         }
     }
 

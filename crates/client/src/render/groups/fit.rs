@@ -15,6 +15,8 @@ use crate::grouping::Groups;
 /// may have changed the nodes.
 pub(super) const SHORTENED: &str =
     "Shortened to fit the screen. In a pipe, --group prints the whole table";
+/// The same if the command has printed the whole table too.
+const SHORTENED_COPY: &str = "Shortened to fit the screen. Scroll up for the whole table";
 
 /// The amounts of detail, from the most to the least.
 const DETAILS: [Detail; 5] = [
@@ -208,14 +210,14 @@ impl Draft<'_, '_> {
 
     fn note_on_cut(&self) -> Vec<String> {
         let mut note = Vec::new();
-        lines::wrap(SHORTENED, self.layout.width, &mut note);
+        let text = if self.screen.form.follows_whole { SHORTENED_COPY } else { SHORTENED };
+        lines::wrap(text, self.layout.width, &mut note);
         note
     }
 
     fn table(&self, Text { mut lines, is_cut }: Text) -> Table {
         lines.extend(self.notes());
         lines.extend(is_cut.then(|| self.note_on_cut()).into_iter().flatten());
-        let commonest_failure = self.rows.failures.iter().find_map(Row::reminder);
-        Table { commonest_failure, ..Table::new(&self.layout, lines) }
+        Table { is_cut, ..Table::new(&self.layout, lines) }
     }
 }

@@ -4,8 +4,6 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_output::human;
-
 use super::excerpt::LongValue;
 use super::layout::{BELOW, GAP, Layout, Regions, region_name};
 use super::lines::{self, Filled, INDENT, Text, fill, pad, pad_left, width_of};
@@ -135,15 +133,6 @@ impl<'g> Row<'g> {
     /// Returns the maximum number of lines for each of its long values.
     pub(super) fn value_lines(&self, detail: Detail) -> usize {
         detail.value_lines.max(self.pinned_lines.unwrap_or(0))
-    }
-
-    /// Returns the commonest failure on one line, if this is its row.
-    pub(super) fn reminder(&self) -> Option<String> {
-        let mut lines = self.value(0).lines().map(str::trim);
-        let first = lines.next().filter(|_| self.pinned_lines.is_some() && self.has_failed())?;
-        let nodes = human::count(self.members.count(), "node");
-        let last = lines.next_back().map(|last| format!(": {last}")).unwrap_or_default();
-        Some(format!("Most common failure ({nodes}): {first}{last}"))
     }
 
     /// Returns the width of a label that spans the columns of the values. It includes a message that fits

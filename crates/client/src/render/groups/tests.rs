@@ -18,6 +18,7 @@ const PIPE: Form = Form {
     has_regions: true,
     names_failures: true,
     names_missed: true,
+    follows_whole: false,
     style: Style::Plain,
 };
 const TERMINAL: Form = Form { space: Some(Space { columns: 80, lines: 18 }), ..PIPE };

@@ -13,7 +13,7 @@ impl Site {
     }
 
     /// Runs a command line at a terminal with 80 columns and this many lines.
-    async fn run_on_screen(&self, line: &str, lines: u16) -> Ended {
+    pub(super) async fn run_on_screen(&self, line: &str, lines: u16) -> Ended {
         let home = self.home.path().to_str().unwrap();
         let variables = [("HOME", home), ("TERM", "xterm")].map(|(a, b)| (a.into(), b.into()));
         let environment = Environment::new(variables, self.home.path().to_owned());
@@ -101,18 +101,6 @@ async fn screen_of_a_rollout_names_an_offline_node_once() {
     let ended = site.run_on_screen("req puppet runonce --wait --np -I a -I sleeper", 24).await;
     assert!(ended.out.contains("\nmissed ("), "{ended:?}");
     assert_eq!(format!("{ended:?}").matches("sleeper").count(), 1, "{ended:?}");
-}
-
-#[tokio::test(start_paused = true)]
-async fn commonest_failure_is_repeated_if_the_closing_lines_push_it_off_the_screen() {
-    let (site, _us) = Site::listed(&["a"]).await;
-    site.start(&[("b", failing), ("c", failing)]).await;
-    for (lines, is_repeated) in [(12, true), (50, false)] {
-        let line = format!("req puppet enable --group --job j{lines}");
-        let ended = site.run_on_screen(&line, lines).await;
-        let has_reminder = ended.err.ends_with("\nMost common failure (2 nodes): no luck\n");
-        assert!(ended.out.contains("no luck") && has_reminder == is_repeated, "{ended:?}");
-    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -72,8 +72,8 @@ async fn table_shows_why_commands_with_the_same_exit_code_have_failed() {
     let ended = site.run_with_options("req shell run command=x --wait --group --job up").await;
 
     for row in [
-        "full[1-2]\n    | second\n    | third\n    | disk full on NODE\n",
-        "locked\n    | table locked\n",
+        "full[1-2]\n    | private\n    | second\n    | third\n    | disk full on NODE\n",
+        "locked\n    | private\n    | table locked\n",
         "mute\n    | private key is missing\n",
     ] {
         assert!(ended.out.contains(row), "{}", ended.out);
@@ -95,9 +95,9 @@ async fn playbook_shows_why_commands_have_failed() {
 
     let [out, job, page] = play(&site, "follow: true").await;
 
-    let expected = "    full1: up: exit code 1\n      | second\n      | third\n      | disk full on NODE\n    \
+    let expected = "    full1: up: exit code 1\n      | private\n      | second\n      | third\n      | disk full on NODE\n    \
                     full2: up: exit code 1, with the same output as full1\n    \
-                    locked: up: exit code 1\n      | table locked\n    \
+                    locked: up: exit code 1\n      | private\n      | table locked\n    \
                     mute: up: exit code 1\n      | private key is missing\n";
     assert!(out.contains(expected), "{out}");
     assert_keeps_only_standard_error(&job);

@@ -274,7 +274,7 @@ async fn terminal_shows_each_failure_and_mentions_wait_where_it_is_missing() {
 
     let followed = site.watch(&format!("{RUN} --np")).await;
     assert!(followed.err.contains("a: failed: Unknown variable: 'prot'"), "{followed:?}");
-    assert!(!followed.err.contains("--wait"));
+    assert!(!followed.err.contains(" --wait"));
 
     for line in ["req shell start command=x --np", "req puppet runonce --np"] {
         assert_eq!(site.watch(line).await.err.matches("--wait").count(), 1, "{line}");

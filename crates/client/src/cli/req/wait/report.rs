@@ -48,8 +48,7 @@ impl ReqArgs {
         stats.discover_time = found.duration;
         let settings = end.window.settings();
         let view = &self.view_of_results(plan, settings.work, &results)?;
-        session.named_after_table =
-            end.window.missed().take(NAMED).map(ToString::to_string).collect();
+        session.offline.extend(absent.iter().map(ToString::to_string));
         let is_empty = results.is_empty() && absent.is_empty();
         let mut notes = if view.is_grouped {
             settings.work.table_notes(&results, settings)
@@ -72,7 +71,10 @@ impl ReqArgs {
         for warning in settings.work.warnings(&results, settings) {
             session.console.warn(&warning);
         }
-        for warning in unstarted_warnings(&end.window, &session.client.job) {
+        // At a terminal, the closing lines name the missed nodes.
+        let missed = missed_warning(&end.window).filter(|_| !session.console.progress);
+        for warning in missed.into_iter().chain(blocking_warning(&end.window, &session.client.job))
+        {
             session.console.warn(&warning);
         }
 
@@ -128,27 +130,31 @@ impl ReqArgs {
     }
 }
 
-/// Returns the warnings about nodes that have not got the request, although nothing has stopped the rollout.
-fn unstarted_warnings(window: &Window, job: &Job) -> Vec<String> {
+fn missed_warning(window: &Window) -> Option<String> {
     let missed = some_nodes(window.missed().map(Identity::as_str), NAMED);
+    (!missed.is_empty()).then(|| {
+        format!("missed these nodes, which did not reply to two pings and were not sent the request: {missed}")
+    })
+}
+
+/// Returns the warning about nodes that keep others from starting, although nothing has stopped the rollout.
+fn blocking_warning(window: &Window, job: &Job) -> Option<String> {
     let blocking = some_nodes(window.blocking().map(Identity::as_str), NAMED);
-    let warnings = [
-        (!missed.is_empty()).then(|| {
-            format!("missed these nodes, which did not reply to two pings and were not sent the request: {missed}")
-        }),
-        (!blocking.is_empty()).then(|| {
-            let when = if window.settings().work.runs_in_background() {
-                "A later run of this job continues if their work has ended"
-            } else {
-                "A later run of this job continues after their time limit"
-            };
-            let dismiss = job.summary().map_or_else(String::new, |job| {
-                format!(". To continue without a node whose work has ended: antiphon jobs dismiss {} NODE", job.name)
-            });
-            format!(
-                "no further node was started, because these nodes may still be at work, and fill the batch: {blocking}. {when}{dismiss}"
-            )
-        }),
-    ];
-    warnings.into_iter().flatten().collect()
+    if blocking.is_empty() {
+        return None;
+    }
+    let when = if window.settings().work.runs_in_background() {
+        "A later run of this job continues if their work has ended"
+    } else {
+        "A later run of this job continues after their time limit"
+    };
+    let dismiss = job.summary().map_or_else(String::new, |job| {
+        format!(
+            ". To continue without a node whose work has ended: antiphon jobs dismiss {} NODE",
+            job.name
+        )
+    });
+    Some(format!(
+        "no further node was started, because these nodes may still be at work, and fill the batch: {blocking}. {when}{dismiss}"
+    ))
 }

@@ -17,7 +17,7 @@ impl<'t> Mark<'t> {
         let mut others = values.filter(|value| *value != field.text).peekable();
         others.peek()?;
         let has_order = !matches!(field.kind, FieldKind::Name | FieldKind::Id);
-        Some(Self { field, range: has_order.then(|| range(field.text, others)).flatten() })
+        Some(Self { field, range: has_order.then(|| range(field, others)).flatten() })
     }
 
     fn without_range(&self) -> &'static str {
@@ -34,7 +34,13 @@ impl<'t> Mark<'t> {
     }
 }
 
-fn range<'t>(first: &'t str, others: impl Iterator<Item = &'t str>) -> Option<String> {
+fn range<'t>(field: Field<'t>, others: impl Iterator<Item = &'t str>) -> Option<String> {
+    let Field { kind, text: first, .. } = field;
+    // Without a unit, `15.10` may be a version, which comes after `15.9`.
+    let is_plain = |text: &str| {
+        kind == FieldKind::Percentage || !text.contains('.') || text.ends_with(char::is_alphabetic)
+    };
+    let magnitude = |text: &str| magnitude(text).filter(|_| is_plain(text));
     let mut lowest = (magnitude(first)?, first);
     let mut highest = lowest;
     for text in others {

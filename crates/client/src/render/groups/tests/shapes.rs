@@ -69,6 +69,12 @@ fn own_name_is_marked_and_a_full_disk_stands_out() {
 }
 
 #[test]
+fn number_that_may_be_a_version_gets_no_range() {
+    let text = outputs(|_, number| vec![format!("psql (PostgreSQL) 15.{number} took {number}.5s")]);
+    assert!(text.contains("psql (PostgreSQL) <n> took <1.5s..100.5s>"), "{text}");
+}
+
+#[test]
 fn ranges_give_way_if_a_line_is_full_but_a_percentage_keeps_its_own() {
     let padding = "x".repeat(50);
     let text = outputs(|_, number| {
@@ -165,8 +171,6 @@ fn commonest_failure_keeps_its_row_on_the_smallest_screen() {
         let table = Table::of(&groups, Form { space: Some(Space { columns: 80, lines }), ..PIPE });
         assert!(table.text.contains("the table of the orders is locked"), "{}", table.text);
         assert_eq!(nodes_in_rows(&table.text, ""), entries.len(), "{}", table.text);
-        let reminder = format!("Most common failure (30 nodes): {COMMON}");
-        assert_eq!(table.commonest_failure, Some(reminder));
     }
 }
 
