@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::waiting::NODES;
 use super::{Site, assert_ends};
@@ -148,5 +148,36 @@ async fn check_refuses_a_webhook_that_could_not_be_sent() {
         let ended = site.run(&line.replace("playbook run", "playbook check"), &[]).await;
 
         assert_ends(&ended, if problem.is_some() { 64 } else { 0 }, problem.unwrap_or_default());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unconfirmed_run_exits_with_1_once_and_stops_nothing() {
+    let (site, _us) = Site::with_puppet().await;
+    with("a", |node| node.lacks_log = true);
+    let line = site.one_by_one(PUPPET) + " --job deploy";
+    site.add_to_playbook(&format!("on_failure: [{{name: tell, on: fleet, {SHELL}}}]"));
+
+    let ended = site.run(&line, &[]).await;
+
+    assert_eq!((ended.code(), runs(NODES)), (1, [1; 4]), "{ended:#?}");
+    assert!(ended.out.contains("unconfirmed Puppet run: a\n"), "{ended:#?}");
+    let shown = site.run("playbook show -j", &[]).await.json();
+    assert_eq!((&shown["state"], &shown["unconfirmed"]), (&json!("good"), &json!(["a"])));
+    assert_eq!(site.nodes_of("deploy").await["done"], json!(NODES));
+    assert!(site.jobs("show deploy").await.out.to_lowercase().contains("unconfirmed"));
+    assert_ends(&site.run(&line, &[]).await, 0, "unconfirmed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn unconfirmed_run_exits_with_1_without_a_job() {
+    for set in ["{}", "{limit: 1}"] {
+        let (site, _us) = Site::with_puppet().await;
+        NODES.iter().for_each(|node| with(node, |node| node.lacks_log = true));
+
+        let line = site.playbook(set, &format!("{{name: a, on: fleet, {PUPPET}}}"));
+        let ended = site.run(&line, &[]).await;
+
+        assert_eq!(ended.code(), 1, "{set}: {ended:#?}");
     }
 }
