@@ -164,7 +164,10 @@ fn start_node(fabric: &Fabric, region: &str, node: &str) -> Process {
     let config = format!("audit_file = '{}'\n{}", file("audit").display(), config.unwrap());
     fs::write(file("toml"), config).unwrap();
     let arguments = vec!["node".into(), "run".into(), "--config".into(), file("toml").into()];
-    let mut process = Process::new(node, &program(), arguments, &file("log"));
+    // A test can put programs there that differ between nodes.
+    let path = format!("{}:{}", file("bin").display(), std::env::var("PATH").unwrap());
+    let mut process =
+        Process::new(node, &program(), arguments, &file("log")).with_variable("PATH", path);
     process.start().unwrap();
     process
 }
