@@ -38,6 +38,7 @@ fn head(trace: &Trace) -> Table {
 pub(crate) fn verdict(trace: &Trace) -> Cell {
     let problem = |text: String| Cell::from(text).tone(Tone::Problem);
     let last = last(trace).map_or("-", GatewayId::as_str);
+    let timeout = human::span(trace.timeout);
     match (trace.ended, &trace.silent) {
         (Some(ProbeEnd::Arrived), _) => {
             let broker = trace.hops.iter().find_map(|hop| hop.broker);
@@ -50,17 +51,23 @@ pub(crate) fn verdict(trace: &Trace) -> Cell {
             problem(format!("dropped at {last} as {reason}: {}", drops::meaning(reason)))
         }
         (Some(ProbeEnd::NoWay), _) => problem(format!("{last} has no route to {}", trace.to)),
-        (Some(ProbeEnd::Turned), Some(silent)) => {
-            let timeout = human::span(trace.timeout);
-            problem(format!(
-                "{silent} did not answer within {timeout}; the last gateway that did is {last}"
-            ))
+        (Some(ProbeEnd::Turned) | None, Some(silent)) => problem(format!(
+            "{silent} did not answer within {timeout}; the last gateway that did is {last}"
+        )),
+        (Some(ProbeEnd::Turned), None) if has_reached_region(trace) => {
+            problem(format!("{last} answered, but its broker did not within {timeout}"))
         }
-        (Some(ProbeEnd::Turned), None) => {
-            problem(format!("the last gateway that answered is {last}"))
-        }
-        (None, _) => problem(format!("no gateway answered within {}", human::span(trace.timeout))),
+        (Some(ProbeEnd::Turned), None) => problem(format!(
+            "the last gateway that answered within {timeout} is {last}; the next one is unknown"
+        )),
+        (None, None) => problem(format!("no gateway answered within {timeout}")),
     }
+}
+
+/// Returns true if the way out ended at a gateway that would publish the message.
+fn has_reached_region(trace: &Trace) -> bool {
+    let last = trace.hops.iter().rev().find(|hop| !hop.back);
+    last.is_some_and(|hop| hop.region == trace.to && hop.next.is_none())
 }
 
 /// Returns the farthest gateway on the way out that answered.

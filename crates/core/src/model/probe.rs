@@ -33,7 +33,8 @@ pub struct Probe {
     pub to: RegionId,
     /// The value that selects one of several equal next hops, like the flow of a frame.
     pub flow: u64,
-    /// The number of gateways after which the probe turns around, without the creator.
+    /// The number of gateways after which the probe turns around, without the creator. With the
+    /// largest number, it turns around at the destination and does not wait for the broker.
     pub turn: u8,
     /// The reason why the probe turned around; `None` on its way out.
     pub ended: Option<ProbeEnd>,
@@ -56,7 +57,8 @@ pub struct ProbeHop {
     pub at: Duration,
     /// The time that the probe spent at this gateway.
     pub stayed: Duration,
-    /// The next gateway; `None` if the probe turned around or ended here.
+    /// The next gateway. Where a probe ends as [`ProbeEnd::Turned`], it is the one to which a
+    /// message would go on, or `None` at the destination.
     pub next: Option<GatewayId>,
     /// The round-trip time of the link to the next gateway, as measured here.
     pub rtt: Option<Duration>,

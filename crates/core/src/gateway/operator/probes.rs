@@ -129,7 +129,8 @@ impl Probes {
         let tracing = self.tracing.get_mut(&probe.id)?;
         let (id, is_over) = (probe.id, probe.ended != Some(ProbeEnd::Turned));
         let reach = |probe: &Probe| probe.hops.iter().filter(|hop| !hop.back).count();
-        if tracing.farthest.as_ref().is_none_or(|(best, _)| reach(best) < reach(&probe)) {
+        if is_over || tracing.farthest.as_ref().is_none_or(|(best, _)| reach(best) < reach(&probe))
+        {
             tracing.farthest = Some((probe, now));
         }
         if is_over { self.tracing.remove(&id).map(traced) } else { None }
@@ -155,6 +156,9 @@ fn traced(tracing: Tracing) -> Action {
         Some(ProbeEnd::Turned) | None => turned.and_then(|hop| hop.next.clone()),
         Some(ProbeEnd::Arrived | ProbeEnd::NoWay | ProbeEnd::Dropped(_)) => None,
     };
+    // A gateway that has handled the probe is not silent. Those of 0.10.0 name one, because they
+    // report the next gateway on the way back.
+    let silent = silent.filter(|next| hops.iter().all(|hop| hop.gateway != *next));
     let skews = skews.unwrap_or_default();
     let trace = Trace { to, ended, took, hops, silent, skews, timeout };
     Action::Traced { asked, trace: Box::new(trace) }

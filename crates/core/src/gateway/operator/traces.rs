@@ -15,6 +15,9 @@ use crate::{
 
 /// Placeholder for the reply subject, from which the flow of a probe is computed.
 const REPLY_TO: &str = "probe";
+/// The turn of the probe that comes back from the destination's gateway without waiting for the
+/// broker. It tells a silent broker from a silent gateway.
+const BEFORE_BROKER: u8 = u8::MAX;
 
 impl Gateway {
     /// Traces the path to a region. [`Action::Traced`] follows within the timeout.
@@ -28,7 +31,7 @@ impl Gateway {
             Ok(id) => id,
             Err(result) => return self.actions.push(*result),
         };
-        for turn in 1..=self.config.limits.hops {
+        for turn in (1..=self.config.limits.hops).chain([BEFORE_BROKER]) {
             let probe = Probe {
                 creator: self.me.gateway.clone(),
                 incarnation: self.me.incarnation,
@@ -76,10 +79,14 @@ impl Gateway {
             Err(reason) => RoutingStep::Drop(reason),
         };
         match step {
-            RoutingStep::Hop(_) if gateways >= usize::from(probe.turn) => {
-                self.turn(probe, ProbeEnd::Turned, came);
+            RoutingStep::Hop(peer) if gateways >= usize::from(probe.turn) => {
+                probe.hops.push(self.entry_towards(peer, came));
+                self.turn_back(probe, ProbeEnd::Turned);
             }
             RoutingStep::Hop(peer) => self.hop(&mut probe, peer, came),
+            RoutingStep::Publish if probe.turn == BEFORE_BROKER => {
+                self.turn(probe, ProbeEnd::Turned, came);
+            }
             RoutingStep::Publish if self.probes.has_room() => {
                 self.probes.wait_for_broker(probe, came)
             }
@@ -92,6 +99,11 @@ impl Gateway {
     /// Ends the outward path of a probe with the entry of this gateway, and sends the probe back.
     fn turn(&mut self, mut probe: Probe, end: ProbeEnd, came: Now) {
         probe.hops.push(entry(&self.me, came, self.now));
+        self.turn_back(probe, end);
+    }
+
+    /// Sends a probe back that already has the entry of this gateway.
+    fn turn_back(&mut self, mut probe: Probe, end: ProbeEnd) {
         probe.ended = Some(end);
         if probe.creator == self.me.gateway {
             return self.actions.extend(self.probes.on_returned(probe, self.now));
@@ -116,14 +128,12 @@ impl Gateway {
     /// Adds the entry of this gateway to a probe, and sends the probe to a peer.
     fn hop(&mut self, probe: &mut Probe, peer: GatewayId, came: Now) {
         let Some(link) = self.peers.get(&peer).and_then(|peer| peer.open_link()) else { return };
-        let mut hop = ProbeHop { back: probe.ended.is_some(), ..entry(&self.me, came, self.now) };
-        hop.rtt = self.peers.get(&peer).and_then(|peer| peer.line().rtt());
-        let queues = self.traffic.queues.of(Priority::Message);
-        hop.queued = queues.lane_size(&peer);
-        hop.waited = queues.lane_wait(&peer, self.now.mono);
-        hop.next = Some(peer);
+        let hop = ProbeHop { back: probe.ended.is_some(), ..self.entry_towards(peer, came) };
         // If the probe turned around here, it has an entry of this gateway already.
         match probe.hops.last_mut() {
+            // That entry names the next gateway on the way out, which the creator reports as silent
+            // if no probe gets farther. The way back must not replace it.
+            Some(last) if last.gateway == hop.gateway && probe.ended == Some(ProbeEnd::Turned) => {}
             Some(last) if last.gateway == hop.gateway => {
                 (last.next, last.rtt) = (hop.next, hop.rtt);
                 (last.queued, last.waited) = (hop.queued, hop.waited);
@@ -131,6 +141,18 @@ impl Gateway {
             Some(_) | None => probe.hops.push(hop),
         }
         self.actions.push(send(link, Control::Probe(Box::new(probe.clone()))));
+    }
+
+    /// Returns the entry of this gateway, with its measurements of the link to the next one.
+    fn entry_towards(&self, peer: GatewayId, came: Now) -> ProbeHop {
+        let queues = self.traffic.queues.of(Priority::Message);
+        ProbeHop {
+            rtt: self.peers.get(&peer).and_then(|peer| peer.line().rtt()),
+            queued: queues.lane_size(&peer),
+            waited: queues.lane_wait(&peer, self.now.mono),
+            next: Some(peer),
+            ..entry(&self.me, came, self.now)
+        }
     }
 
     /// Handles a passed barrier: the probes that waited for it turn around.

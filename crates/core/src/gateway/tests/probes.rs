@@ -61,7 +61,7 @@ fn a_trace_reports_the_probe_that_came_farthest() {
     let sent = probes(&trace(&mut bench, "us"));
     assert_eq!(
         sent.iter().map(|probe| probe.turn).collect::<Vec<_>>(),
-        (1..=8).collect::<Vec<_>>()
+        (1..=8).chain([u8::MAX]).collect::<Vec<_>>()
     );
     assert!(sent.iter().all(|probe| probe.hops[0].next.as_ref().unwrap().as_str() == "us-1"));
     let turned = returned(sent[0].clone(), ProbeEnd::Turned, Some("us-2"));
@@ -98,7 +98,44 @@ fn a_trace_without_answers_names_the_silent_gateway() {
     assert_eq!(nowhere.hops[0].gateway.as_str(), "eu-1");
 }
 
+#[test]
+fn trace_never_names_a_gateway_that_handled_the_probe_as_silent() {
+    let mut bench = Bench::new();
+    let sent = probes(&trace(&mut bench, "us"));
+    bench.handle(returned(sent[0].clone(), ProbeEnd::Turned, Some("eu-1")));
+    let trace = traced(&bench.wait(2)).unwrap();
+    assert_eq!((trace.ended, trace.silent), (Some(ProbeEnd::Turned), None));
+}
+
+#[test]
+fn probe_that_turns_in_transit_names_the_next_gateway_on_the_way_out() {
+    let mut bench = Bench::with(Config { transit: true, ..config("eu", "eu-1") });
+    let adverts = vec![topology_of("ap-1", "ap", "eu-1"), offer_of("ap-1", "ap")];
+    let actions = bench.greet_over(LinkId(77), hello("ap", "ap-1", 5), adverts);
+    bench.pass(&actions);
+    bench.wait(1);
+    let back = probes(&bench.handle(turning_from_us("ap", 1)));
+    assert_eq!(back[0].ended, Some(ProbeEnd::Turned));
+    assert_eq!(back[0].hops[1].next, Some("ap-1".parse().unwrap()));
+}
+
+#[test]
+fn one_probe_comes_back_without_waiting_for_the_broker() {
+    let mut bench = Bench::new();
+    let back = probes(&bench.handle(turning_from_us("eu", u8::MAX)));
+    assert_eq!((back[0].ended, &back[0].hops[1].next), (Some(ProbeEnd::Turned), &None));
+
+    let sent = probes(&trace(&mut bench, "us"));
+    bench.handle(returned(sent[8].clone(), ProbeEnd::Turned, None));
+    let arrived = returned(sent[0].clone(), ProbeEnd::Arrived, None);
+    assert!(traced(&bench.handle(arrived)).unwrap().is_good());
+}
+
 fn from_us(to: &str) -> Event {
+    turning_from_us(to, 8)
+}
+
+fn turning_from_us(to: &str, turn: u8) -> Event {
     let probe = Probe {
         creator: "us-1".parse().unwrap(),
         incarnation: Incarnation(5),
@@ -106,7 +143,7 @@ fn from_us(to: &str) -> Event {
         id: 3,
         to: to.parse().unwrap(),
         flow: 0,
-        turn: 8,
+        turn,
         ended: None,
         hops: vec![hop("us-1", false, at(0), 0)],
     };
