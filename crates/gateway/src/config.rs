@@ -38,6 +38,7 @@ use antiphon_config::BrokerSection;
 pub use antiphon_config::{Problem, Problems};
 use antiphon_core::{AuditSettings, Endpoint, GatewayId, Incarnation, RegionId, policy::Policy};
 use antiphon_identity::{UriRules, vault::VaultConfig};
+use antiphon_wire::wildcard::matches_ignoring_case;
 
 pub(crate) use certificates::UsedCertificate;
 pub use core_keys::{known_for, percent};
@@ -291,6 +292,15 @@ impl Config {
             && self.regions.is_none()
             && self.spokes.is_empty()
             && self.seeds.iter().all(is_sibling)
+    }
+
+    /// Returns true if `[identity] names` has a host for another region, and not for ours.
+    pub(crate) fn names_in_other_region(&self, host: &str) -> bool {
+        let has_host =
+            |names: &[String]| names.iter().any(|name| matches_ignoring_case(name, host));
+        let names = self.naming.names.iter().filter(|(_, names)| has_host(names));
+        let regions: Vec<&RegionId> = names.map(|(region, _)| region).collect();
+        !regions.is_empty() && !regions.contains(&&self.region)
     }
 
     /// Returns the core's part of the configuration, for one incarnation of the process.

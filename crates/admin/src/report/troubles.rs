@@ -100,6 +100,8 @@ pub enum DialCause {
     RegionNames,
     /// The ends belong to different fabrics.
     FabricNames,
+    /// The seed of another region leads to this gateway itself.
+    OwnAddress,
     /// Any other cause, including those of later releases.
     #[default]
     #[serde(other)]

@@ -16,6 +16,10 @@ const GARBLED: [&str; 2] = ["TLS alert DecodeError", "TLS alert UnexpectedMessag
 pub(super) const OWN_ADDRESS: &str = "give each gateway an address of its own in [link] advertise; \
     a load balancer must not spread one address over several gateways";
 
+/// The advice if the seed of another region leads to the gateway that dials it.
+pub(super) const OWN_SEED: &str =
+    "correct the host in [link] seeds, or its address in DNS or /etc/hosts";
+
 /// The advice if gateways that use a list of regions do not trust each other.
 const COMPARE_LISTS: &str = "compare antiphon region list at both gateways. If one is outdated, run \
     antiphon region export at the other, and antiphon region apply there. If both lack the CA or the \
@@ -215,6 +219,7 @@ pub(super) fn of_kind(kind: &str, by: &str, trust: Trust) -> Option<Advice> {
         }
         // The two connections of a link have reached different gateways, or not the dialled one.
         "wrong-gateway" | "data-elsewhere" | "unknown-token" => Advice::hint(OWN_ADDRESS),
+        "own-address" => Advice::hint(OWN_SEED),
         "wrong-fabric" => {
             Advice::hint("correct the address, or fabric and certificate of one gateway")
         }

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 
-use antiphon_admin::{DialFacts, Report};
+use antiphon_admin::{DialCause, DialFacts, Report};
 
-use super::{Advice, Cure, Evidence, Finding, coverage, membership, quorum};
+use super::{Advice, Cure, Evidence, Finding, coverage, dial_advice, membership, quorum};
 use crate::{output::human, suggest::did_you_mean};
 
 /// The regions that MEMB-013 reports as never linked.
@@ -63,6 +63,12 @@ impl<'a> NeverLinked<'a> {
         let text = format!(
             "region {region} has no working gateway, and there is no record of ever linking with it{reasons}{similar}"
         );
+        let mut failed = evidence.reports().flat_map(membership::failed_seeds);
+        if let Some(seed) = failed.find(|seed| seed.cause == DialCause::OwnAddress) {
+            let text =
+                format!("{text}; the seed {} leads to the gateway that dials it", seed.endpoint);
+            return Finding::problem(text).next(Advice::hint(dial_advice::OWN_SEED));
+        }
         let removal = evidence
             .reports()
             .next()

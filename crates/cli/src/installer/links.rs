@@ -80,6 +80,7 @@ impl LinkFailure {
                 --region, which the other names in --peer: correct a wrong --peer together with --remove REGION, \
                 and a wrong --region with --force".to_owned(),
             DialCause::FabricNames => "Give the same --fabric in all regions".to_owned(),
+            DialCause::OwnAddress => format!("Correct the host in --peer {region}, or its address in DNS or /etc/hosts"),
             DialCause::Other => "Run antiphon check for advice".to_owned(),
         };
         format!("{}. {cure}", clean_line(&self.reason))

@@ -23,6 +23,8 @@ pub const CA_EXPIRED: &str = "the CA of our certificate has expired";
 pub const DATES_REJECTED: &str = "it rejects the dates of our certificate";
 /// The address of another gateway leads to this one.
 pub const ANSWERED_ITSELF: &str = "wrong-gateway: the dialling gateway itself answered";
+/// A seed that is named as a gateway of another region leads to this one.
+pub const OWN_SEED: &str = "own-address: this address leads to this gateway itself";
 
 /// The largest difference between two clocks that is a more likely cause than an expired CA.
 const SKEW_MAX: Duration = Duration::from_secs(2 * 86_400);

@@ -1,12 +1,12 @@
 //! Translates between the links and the core.
 
-use antiphon_admin::OUTDATED;
+use antiphon_admin::{DialCause, OUTDATED};
 use antiphon_core::{
     Advert, AdvertKind, Control, DialFailure, DialTarget, Event, GatewayId, LinkFact, LinkOrder,
 };
 
 use super::{Shell, facts::News, one_way::Suspicion};
-use crate::link::{LinkCommand, LinkEvent};
+use crate::link::{LinkCommand, LinkEvent, reasons};
 
 impl Shell {
     pub(super) fn on_link(&mut self, event: LinkEvent) {
@@ -41,11 +41,7 @@ impl Shell {
                 self.drive(Event::LinkDown { link, reason });
             }
             LinkEvent::DialFailed { target, failure, cause } => {
-                let endpoint = self.endpoint_of(&target).to_string();
-                let now = self.clock.now().unix;
-                let news =
-                    self.state.troubles.dial_failed(&target, &endpoint, &failure, cause, now);
-                self.log_failed_dial(&endpoint, &failure, news);
+                self.note_failed_dial(&target, &failure, cause);
                 // The peer may have opened a link in the meantime. It is then not dialled again, so no
                 // success would end the failure.
                 if let Some(gateway) = self.state.troubles.gateway_at(&target)
@@ -152,6 +148,21 @@ impl Shell {
                 DialTarget::Member { gateway: gateway.clone(), endpoint: endpoint.clone() };
             self.links.submit(LinkCommand::Try { gateway, endpoint, via: self.via(&target) });
         }
+    }
+
+    /// Remembers and logs a failed dial. A seed of another region that leads back to this gateway
+    /// counts as refused, because that region is never reached there.
+    fn note_failed_dial(&mut self, target: &DialTarget, failure: &DialFailure, cause: DialCause) {
+        let endpoint = self.endpoint_of(target);
+        let is_own_seed = *failure == DialFailure::Ourselves
+            && matches!(target, DialTarget::Seed { .. })
+            && self.config.names_in_other_region(endpoint.host());
+        let own_seed = DialFailure::Refused { reason: reasons::OWN_SEED.to_owned() };
+        let failure = if is_own_seed { &own_seed } else { failure };
+        let cause = if is_own_seed { DialCause::OwnAddress } else { cause };
+        let (endpoint, now) = (endpoint.to_string(), self.clock.now().unix);
+        let news = self.state.troubles.dial_failed(target, &endpoint, failure, cause, now);
+        self.log_failed_dial(&endpoint, failure, news);
     }
 
     /// Logs a refused link as a warning, with the reason that the peer gave. The same failure is

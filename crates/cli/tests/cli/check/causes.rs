@@ -154,6 +154,7 @@ fn advice_for_a_refused_dial_follows_its_reason() {
         (by_peer("TLS alert DecodeError"), "without the PROXY protocol"),
         ("data-elsewhere: lb:7440 presented us/us-2".to_owned(), "an address of its own"),
         (reasons::ANSWERED_ITSELF.to_owned(), "an address of its own"),
+        (reasons::OWN_SEED.to_owned(), "its address in DNS or /etc/hosts"),
         (
             "not-yet-valid: certificate is not valid".to_owned(),
             "the clock of eu-1 is probably behind",

@@ -107,7 +107,8 @@ impl Troubles {
         }
     }
 
-    /// Remembers a failed dial. A seed that leads back to this gateway is not a problem.
+    /// Remembers a failed dial. A seed that leads back to this gateway is not a problem, because
+    /// the gateways of a region may share one list of seeds.
     ///
     /// Returns [`News::New`] for the first failure, and for one with another reason than the last.
     pub(in crate::shell) fn dial_failed(
