@@ -175,6 +175,7 @@ impl PingArgs {
             |name: &&String| !name.starts_with('/') && !answered.contains(&name.as_str());
         let lacking: Vec<_> = filter.identity.iter().filter(is_silent).collect();
         let mut reach = Reach::of_search(finding, purpose, &answered, session).await;
+        reach.note_local(purpose.collective, session);
         reach.narrow(filter, None);
         if let Some(mut silent) = named_by(filter).filter(|_| session.client.is_strict) {
             // No gateway may know such a node. One that answers by name does not match the filter.

@@ -24,7 +24,7 @@ impl DiscoveryArgs {
         session: &mut Session<'_>,
     ) -> Result<Found, CommandError> {
         let purpose = self.purpose(session.client, wanted);
-        let begins_job = method.job_run == JobRun::First;
+        let job_run = method.job_run;
         let mut found;
         match std::mem::take(&mut method.revisit) {
             Revisit::Fleet { returned } => {
@@ -37,8 +37,10 @@ impl DiscoveryArgs {
                 found.reach.add_finding(obstacles, purpose, session).await;
             }
         }
-        if begins_job {
-            found.reach.note_unasked(&wanted.collective, session);
+        match job_run {
+            JobRun::None => found.reach.note_local(&wanted.collective, session),
+            JobRun::First => found.reach.note_unasked(&wanted.collective, session),
+            JobRun::Later => {}
         }
         found.reach.leave_out_excluded(&mut found.nodes, purpose, session).await?;
         // After an interrupt during discovery, the nodes must not be asked.

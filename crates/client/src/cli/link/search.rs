@@ -167,6 +167,7 @@ impl Job<'_> {
         discovered.troubles.iter().for_each(|trouble| session.console.warn(trouble));
         let names: Vec<_> = discovered.nodes.iter().map(Identity::as_str).collect();
         let mut reach = Reach::of_search(searched.finding, purpose, &names, session).await;
+        reach.note_local(purpose.collective, session);
         reach.leave_out_excluded(&mut discovered.nodes, purpose, session).await?;
         let overhead = searched.published.saturating_duration_since(limits.start);
         let ping = PingOutcome { answers, overhead };

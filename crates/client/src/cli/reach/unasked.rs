@@ -1,4 +1,4 @@
-//! Names the known regions that the first run of a job does not ask.
+//! Names the known regions that a command does not ask.
 
 use std::collections::BTreeMap;
 
@@ -13,21 +13,39 @@ use crate::cli::session::Session;
 const NAMED: usize = 10;
 
 impl Reach {
-    /// Prints a note for each reason why the search was not sent to known regions.
+    /// Prints a note for each reason why the first search of a job was not sent to known regions.
     pub(in crate::cli) fn note_unasked(&self, collective: &Collective, session: &mut Session<'_>) {
+        for (reason, regions) in self.unasked_by_reason() {
+            let Some(reason) = describe(reason, collective) else { continue };
+            session.note(&format!("the job does not include {regions}: {reason}"));
+        }
+    }
+
+    /// Prints a note at a terminal if other regions export the collective, and the user's own does not.
+    /// Scripts get none, because the collective may be meant to stay local.
+    pub(in crate::cli) fn note_local(&self, collective: &Collective, session: &mut Session<'_>) {
+        if session.console.progress
+            && let Some(regions) = self.unasked_by_reason().get(&Unasked::NotExportedHere)
+            && let Some(reason) = describe(Unasked::NotExportedHere, collective)
+        {
+            session.note(&format!("the request does not include {regions}: {reason}"));
+        }
+    }
+
+    /// Returns the names of the unasked regions, or their number if there are many.
+    fn unasked_by_reason(&self) -> BTreeMap<Unasked, String> {
         let mut groups: BTreeMap<Unasked, Vec<&str>> = BTreeMap::new();
         for (region, reason) in &self.unasked {
             groups.entry(*reason).or_default().push(region);
         }
-        for (reason, regions) in groups {
-            let Some(reason) = describe(reason, collective) else { continue };
-            let regions = if regions.len() > NAMED {
+        let name = |regions: Vec<&str>| {
+            if regions.len() > NAMED {
                 human::count(regions.len() as u64, "region")
             } else {
                 regions.join(", ")
-            };
-            session.note(&format!("the job does not include {regions}: {reason}"));
-        }
+            }
+        };
+        groups.into_iter().map(|(reason, regions)| (reason, name(regions))).collect()
     }
 }
 

@@ -3,6 +3,7 @@
 use antiphon_wire::reach::Unasked;
 
 use super::{JOB, Site, Us, assert_ends};
+use crate::{grouping::run_in, support::config};
 
 #[tokio::test(start_paused = true)]
 async fn first_run_names_the_regions_that_it_does_not_ask() {
@@ -26,6 +27,28 @@ async fn first_run_names_the_regions_that_it_does_not_ask() {
         site.connect(&["down"]).await;
         for later in [line.as_str(), JOB, "find --strict"] {
             let ended = site.run(later, &[]).await;
+            assert!(ended.code() == 0 && !ended.err.contains("does not include"), "{ended:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn plain_request_notes_at_a_terminal_that_it_stays_local() {
+    const NOTE: &str =
+        "the request does not include us: your region does not export collective mcollective";
+    let (site, us) = Site::listed(&["a"]).await;
+    let at_terminal = async |line: &str| {
+        let terminal = site.terminal();
+        let mut client = site.client_with(config().into(), &terminal).await;
+        run_in(&mut client, line, terminal).await
+    };
+    for line in ["find", "ping", JOB] {
+        us.set(Us::Unasked(Unasked::NotExportedHere));
+        assert_ends(&at_terminal(line).await, 0, NOTE);
+        let piped = site.run(line, &[]).await;
+        us.set(Us::Unasked(Unasked::NotExported));
+        let only_here = at_terminal(line).await;
+        for ended in [piped, only_here] {
             assert!(ended.code() == 0 && !ended.err.contains("does not include"), "{ended:?}");
         }
     }
