@@ -165,8 +165,8 @@ pub struct PlaceSpec {
     pub region: String,
     /// The name of the gateway. Default: the host name.
     pub gateway: Option<String>,
-    /// The addresses that the gateway dials first, as `host:port`. Default: the first gateway of
-    /// each region.
+    /// The addresses that the gateway dials first, as `host:port`. Default: those of the other
+    /// gateways of its region.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub seeds: Vec<String>,
     /// True if the gateway only observes requests. Default: as the region.

@@ -24,6 +24,11 @@ pub struct PolicySpec {
     /// The way in which the halts of several regions work together.
     #[serde(skip_serializing_if = "is_default")]
     pub halts: Halts,
+    /// The regions that may carry messages from and to theirs. Default: all.
+    pub carriers: Option<Vec<String>>,
+    /// The regions with which theirs exchanges no messages.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub shut_out: Vec<String>,
     /// The effects for requests that match no rule.
     #[serde(skip_serializing_if = "is_default")]
     pub default: DefaultSpec,
@@ -96,16 +101,18 @@ impl PolicySpec {
             Ok::<_, Fault>(Rules { rules, otherwise })
         };
         let LimitsSpec { caller, region } = self.limits;
+        let regions = |key: &str, all: &[String]| {
+            all.iter().map(|name| names.region(name, key, span)).collect::<Result<_, Fault>>()
+        };
         let follow_halts = match &self.follow_halts {
             None => Follow::Any,
-            Some(all) => {
-                let regions =
-                    all.iter().map(|name| names.region(name, "policy.follow_halts", span));
-                Follow::Regions(regions.collect::<Result<_, _>>()?)
-            }
+            Some(all) => Follow::Regions(regions("policy.follow_halts", all)?),
         };
+        let carriers = self.carriers.as_ref().map(|all| regions("policy.carriers", all));
         Ok(Policy {
             follow_halts,
+            carriers: carriers.transpose()?,
+            shut_out: regions("policy.shut_out", &self.shut_out)?,
             halts: self.halts,
             export: rules("export", &self.export, self.default.export)?,
             accept: rules("accept", &self.accept, self.default.accept)?,

@@ -6,8 +6,8 @@ use std::{
 };
 
 use antiphon_core::{
-    Config, Contact, GatewayId, HintsConfig, Incarnation, Limits, NodeEventsConfig, OriginKey,
-    Periods, RegionId, Release, Spokes, WantedEvents,
+    Config, Contact, Endpoint, GatewayId, HintsConfig, Incarnation, Limits, NodeEventsConfig,
+    OriginKey, Periods, RegionId, Release, Spokes, WantedEvents,
 };
 
 use super::{GatewaySpec, RegionSpec, Scenario, error::Fault};
@@ -110,7 +110,7 @@ impl Topology {
         let id = self.region(region, "region", span)?;
         let spec = scenario.regions.get(region).map(toml::Spanned::get_ref);
         let spec = spec.cloned().unwrap_or_default();
-        let peers = spec.peers.map(|names| {
+        let peers = spec.peers.as_ref().map(|names| {
             names.iter().map(|name| self.region(name, "peers", span)).collect::<Result<_, _>>()
         });
         let vouched = spec.vouches.unwrap_or_default();
@@ -124,7 +124,7 @@ impl Topology {
         let receive = WantedEvents { kinds: spec.receives, ..WantedEvents::default() };
         let events = NodeEventsConfig { send: spec.sends, receive, ..NodeEventsConfig::default() };
         let is_spoke = self.spokes.contains(&id);
-        let seeds = if is_spoke { hubs(scenario) } else { self.seeds(scenario) };
+        let seeds = self.seeds(scenario, region, spec.peers.as_deref());
         let (limits, mut periods) = bounds(&scenario.gateway);
         if let Some(ping) = spec.ping {
             if ping.0.is_zero() {
@@ -176,14 +176,35 @@ impl Topology {
         ids.filter(|other| *other != region && !self.spokes.contains(other)).cloned().collect()
     }
 
-    /// Returns the addresses that gateways dial first: the first gateway of each region that others
-    /// can dial, except for spokes.
-    fn seeds(&self, scenario: &Scenario) -> Vec<antiphon_core::Endpoint> {
-        let open = scenario.regions.iter().filter(|(_, spec)| spec.get_ref().reach.is_all());
+    /// Returns the addresses that the gateways of a region dial first, in their own region and in
+    /// `peers`. A spoke dials all gateways of the hubs, but observing ones only if a hub has no others.
+    /// Other regions dial the first gateway of each region that accepts dials, except for spokes.
+    fn seeds(&self, scenario: &Scenario, region: &str, peers: Option<&[String]>) -> Vec<Endpoint> {
         let is_spoke =
-            |name: &&String| self.regions.get(*name).is_some_and(|id| self.spokes.contains(id));
-        let regions = open.map(|(region, _)| region).filter(|name| !is_spoke(name));
-        regions.filter_map(|region| format!("{region}-1:7440").parse().ok()).collect()
+            |name: &str| self.regions.get(name).is_some_and(|it| self.spokes.contains(it));
+        let mut hosts = Vec::new();
+        for (other, spec) in &scenario.regions {
+            let spec = spec.get_ref();
+            if other != region && peers.is_some_and(|peers| !peers.contains(other)) {
+                continue;
+            }
+            let running = running_hosts(scenario, other, spec);
+            if is_spoke(region) {
+                if !spec.spokes.is_empty() {
+                    let observes = |host: &String| {
+                        scenario
+                            .places
+                            .get(host)
+                            .is_some_and(|it| it.get_ref().observe == Some(true))
+                    };
+                    let (observers, others): (Vec<_>, Vec<_>) = running.partition(observes);
+                    hosts.extend(if others.is_empty() { observers } else { others });
+                }
+            } else if spec.reach.is_all() && !is_spoke(other) {
+                hosts.extend(running.take(1));
+            }
+        }
+        hosts.iter().filter_map(|host| format!("{host}:7440").parse().ok()).collect()
     }
 
     pub(crate) fn region(
@@ -213,14 +234,18 @@ impl Topology {
     }
 }
 
-/// Returns the addresses of the gateways of all hubs, which are the seeds of spokes.
-fn hubs(scenario: &Scenario) -> Vec<antiphon_core::Endpoint> {
-    let hubs = scenario.regions.iter().filter(|(_, spec)| !spec.get_ref().spokes.is_empty());
-    let addresses = hubs.flat_map(|(name, spec)| {
-        (1..=spec.get_ref().gateways.unwrap_or(2))
-            .map(move |number| format!("{name}-{number}:7440"))
+/// Returns the hosts of a region whose gateways run from the start, the numbered ones first.
+fn running_hosts(
+    scenario: &Scenario,
+    region: &str,
+    spec: &RegionSpec,
+) -> impl Iterator<Item = String> {
+    let numbered = (1..=spec.gateways.unwrap_or(2)).map(move |number| format!("{region}-{number}"));
+    let places = scenario.places.iter().filter(move |(_, place)| {
+        let place = place.get_ref();
+        place.region == region && place.running != Some(false)
     });
-    addresses.filter_map(|address| address.parse().ok()).collect()
+    numbered.chain(places.map(|(host, _)| host.clone()))
 }
 
 /// Returns a key for a gateway. Nothing is signed in the simulation: a frame with this key counts

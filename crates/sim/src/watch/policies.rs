@@ -140,6 +140,16 @@ fn in_force<'p>(
 }
 
 fn allows(policy: &Policy, direction: Direction, judged: &Judged<'_>) -> bool {
+    let is_shut_out = match direction {
+        Direction::Export => policy.shuts_out(judged.to, judged.from),
+        Direction::Accept => policy.shuts_out(judged.from, judged.to),
+        Direction::Transit => {
+            [judged.from, judged.to].iter().any(|end| policy.shut_out.contains(*end))
+        }
+    };
+    if is_shut_out {
+        return false;
+    }
     let asked = PolicyRequest {
         direction,
         from: judged.from,

@@ -215,6 +215,13 @@ fn agreed(world: &World, views: &[Snapshot]) -> Vec<Found> {
             if watch.is_malicious(&seen.region) && (is_withheld || world.is_shut_out(truth)) {
                 continue;
             }
+            // A spoke infers a hub's links with it from those that it uses itself, and it uses
+            // none with a hub that it shuts out.
+            if watch.spokes.contains(&view.region)
+                && view.policy.policy.shuts_out(&truth.region, &view.region)
+            {
+                continue;
+            }
             // A spoke does not know the links of other spokes.
             let is_shown = |peer: &&GatewayId| {
                 regions.get(peer).is_none_or(|its| !watch.spokes.separates(&view.region, its))

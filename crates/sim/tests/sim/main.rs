@@ -11,6 +11,7 @@ mod node_lists;
 mod registrations;
 mod scenarios;
 mod searches;
+mod seeds;
 mod slow_region;
 mod spokes;
 mod swarm;
