@@ -23,6 +23,7 @@ pub mod routes;
 pub mod status;
 pub mod topology;
 pub mod trace;
+pub mod whereabouts;
 
 use std::{borrow::Borrow, collections::BTreeMap, time::Duration};
 

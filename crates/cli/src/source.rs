@@ -11,6 +11,7 @@ pub mod reach;
 pub mod spokes;
 pub mod target;
 pub mod view;
+pub mod whereabouts;
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
@@ -71,6 +72,18 @@ impl SourceArgs {
             Some(file) => self.of_archive(Archive::read(file).map_err(Failure::usage)?),
             None => self.of_gateways(extra).await,
         }
+    }
+
+    /// Returns the reports of all gateways, unless the user has named one.
+    pub async fn widest_view(&self) -> Result<View, Failure> {
+        let names_one = self.admin.connection_and_target().1.is_some();
+        let all_gateways = self.all_gateways || !names_one;
+        Self { all_gateways, ..self.clone() }.view(Extra::None).await
+    }
+
+    /// Returns true if the user has given `--all-gateways`.
+    pub const fn is_for_all(&self) -> bool {
+        self.all_gateways
     }
 
     fn of_archive(&self, archive: Archive) -> Result<View, Failure> {

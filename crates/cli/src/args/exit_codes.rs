@@ -155,8 +155,14 @@ pub const SPECIFIC: &[ExitCodes] = &[
     ExitCodes {
         commands: &["explain"],
         meanings: &[
-            (Good, "all target regions can be reached"),
-            (Problem, "the message cannot be delivered"),
+            (
+                Good,
+                "all target regions can be reached, or the named node is connected and reachable",
+            ),
+            (
+                Problem,
+                "the message cannot be delivered, or the named node is offline or in no list",
+            ),
             (Unanswered, "the gateway does not reply"),
             (Usage, "an option is invalid, or a name is unknown"),
         ],
@@ -164,8 +170,14 @@ pub const SPECIFIC: &[ExitCodes] = &[
     ExitCodes {
         commands: &["trace"],
         meanings: &[
-            (Good, "messages reach the broker, and replies come back"),
-            (Problem, "messages or replies do not get through, or the pinged node did not reply"),
+            (
+                Good,
+                "messages reach the broker and replies come back; with --deliver, the node replied",
+            ),
+            (
+                Problem,
+                "they do not, or the named node is offline, is in no list, or did not reply to the ping",
+            ),
             (Unanswered, "the gateway does not reply"),
             (Usage, "an option is invalid"),
         ],

@@ -72,16 +72,24 @@ fn verdict(explanation: &Explanation) -> Cell {
         accepted(explanation).partition(|(_, way)| way.arrives());
     let (refusing, reached): (Vec<_>, Vec<_>) =
         moving.into_iter().partition(|(candidate, _)| candidate.arrival_refusal().is_some());
+    let (blocked, refusing): (Vec<_>, Vec<_>) =
+        refusing.into_iter().partition(|(candidate, _)| candidate.is_blocked());
     let names = |list: &[(&CandidateView, &PathToRegion)]| {
         human::list(list.iter().map(|(candidate, _)| &candidate.region))
     };
     let goes =
         if explanation.is_open() { "goes back to the region that asked:" } else { "goes to" };
-    let parts = [(goes, &reached), ("refused by", &refusing), ("lost:", &lost)];
+    let parts = [
+        (goes, &reached),
+        ("refused by", &refusing),
+        ("refused on the way to", &blocked),
+        ("lost:", &lost),
+    ];
     let parts = parts.into_iter().filter(|(_, list)| !list.is_empty());
     let parts = parts.map(|(what, list)| format!("{what} {}", names(list)));
     let parts: Vec<String> = parts.chain(antiphon_client::away_line(&explanation.away)).collect();
-    let is_good = !reached.is_empty() && refusing.is_empty() && lost.is_empty();
+    let is_good =
+        !reached.is_empty() && refusing.is_empty() && blocked.is_empty() && lost.is_empty();
     let text = if parts.is_empty() { "goes nowhere".to_owned() } else { parts.join("; ") };
     Cell::from(text).tone(if is_good { Tone::Good } else { Tone::Problem })
 }
@@ -140,6 +148,7 @@ fn row(candidate: &CandidateView, explanation: &Explanation) -> Vec<Cell> {
     };
     let asked = match candidate.arrival_refusal() {
         None => Cell::from("yes").tone(Tone::Good),
+        Some(_) if candidate.is_blocked() => Cell::from("blocked").tone(Tone::Problem),
         Some(_) => Cell::from("refuses").tone(Tone::Problem),
     };
     vec![
@@ -207,6 +216,7 @@ fn arrival(candidate: &CandidateView) -> String {
     let region = &candidate.region;
     match refused {
         None => format!("; {region} accepts it: {detail}"),
+        Some(_) if candidate.is_blocked() => format!("; {detail}"),
         Some(reason) => format!("; {region} refuses it ({reason}): {detail}"),
     }
 }

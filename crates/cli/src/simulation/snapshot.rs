@@ -130,25 +130,27 @@ impl SimulatedFabric {
         Ok(Self { world: watch(&plan, seed, gateway, Schedule { until: at, every }, each) })
     }
 
-    /// Returns what a gateway would do with a message. If the question names a region, a gateway of
+    /// Returns what a gateway would do with a message. If the question names another region, a gateway of
     /// that region answers. Gateways of the regions that get a request explain their own rules.
     pub fn explain(
         &self,
         of: &GatewayId,
         asked: &ExplainQuery,
     ) -> anyhow::Result<Answer<Explanation>> {
-        let there = asked.from.as_ref().and_then(|region| self.one_of(region));
-        let (gateway, now) = there.map_or_else(|| self.gateway(of), Ok)?;
+        let own = self.gateway(of)?;
+        let region = own.0.snapshot(own.1).region;
+        let other = asked.from.as_ref().filter(|from| **from != region);
+        let (gateway, now) = other.and_then(|other| self.one_of(other)).unwrap_or(own);
         let mut explanation = gateway.explain(asked, now)?;
         let question = arrivals::question(asked, &explanation);
-        for region in arrivals::destinations(&explanation) {
+        for region in arrivals::regions_to_ask(&explanation) {
             let answer = match self.one_of(&region) {
                 Some((there, now)) => {
                     there.explain(&question, now).map_err(|error| error.to_string())
                 }
                 None => Err("no gateway of it is running".to_owned()),
             };
-            arrivals::add(&mut explanation, &region, answer);
+            arrivals::add(&mut explanation, &region, &answer);
         }
         Ok(by(gateway, now, EXPLANATION_SCHEMA, explanation))
     }

@@ -195,7 +195,7 @@ impl std::fmt::Display for Rejection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::OwnRegion => f.write_str("the request was published there: its nodes have it"),
-            Self::CollectiveNotHeld => f.write_str("it does not hold the collective"),
+            Self::CollectiveNotHeld => f.write_str("it does not export the collective"),
             Self::EventNotWanted => f.write_str("it does not want such events"),
             Self::NativelyJoined => {
                 f.write_str("its broker is joined with ours: its nodes have received it")

@@ -99,7 +99,7 @@ drop_reasons! {
     /// The request is for a node of our own region, or of a region whose broker is joined with
     /// ours. Complete hints show that no other region has the node.
     LocalNode = "local-node",
-    /// No other region holds the collective, or wants the event.
+    /// No other region exports the collective, or wants the event.
     NoRegion = "no-region",
     /// The federated request lacks its targets, request id or reply subject.
     FederationIncomplete = "federation-incomplete",

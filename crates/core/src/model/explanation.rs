@@ -1,6 +1,6 @@
 //! The explanation of the decision about a message: every step, in the order in which it is taken.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use bytes::Bytes;
 use schemars::JsonSchema;
@@ -185,10 +185,18 @@ pub struct CandidateView {
     pub hint: Option<NodeHint>,
     /// The route of the message to the region; `None` if the region does not get it.
     pub way: Option<PathToRegion>,
-    /// The decision of the region's own rules, which only its gateways know. `None` if they were
-    /// not asked.
+    /// The decision of the region's own rules, which only its gateways know, or the refusal by a
+    /// region on the path. `None` if they were not asked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub arrival: Option<Arrival>,
+    /// The regions on the path whose transit rules refuse some requests. Only their gateways know
+    /// these rules.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub ruled_by: BTreeSet<RegionId>,
+    /// The decision of the explaining gateway's transit rules, if the request passes through its
+    /// region. `None` if the request comes from that region, or is for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transit: Option<Arrival>,
 }
 
 impl CandidateView {
@@ -196,6 +204,19 @@ impl CandidateView {
     #[must_use]
     pub fn arrival_refusal(&self) -> Option<DropReason> {
         self.arrival.as_ref()?.refused
+    }
+
+    /// Records that a region on the path refuses the message. The destination's own rules then do not
+    /// matter.
+    pub fn block(&mut self, refusal: Arrival) {
+        self.transit = Some(refusal.clone());
+        self.arrival = Some(refusal);
+    }
+
+    /// Returns true if a region on the path refuses the message.
+    #[must_use]
+    pub fn is_blocked(&self) -> bool {
+        self.arrival_refusal().is_some() && self.arrival == self.transit
     }
 
     /// Returns the view of a region, without a hint, a path or an arrival.
@@ -209,6 +230,8 @@ impl CandidateView {
             hint: None,
             way: None,
             arrival: None,
+            ruled_by: BTreeSet::new(),
+            transit: None,
         }
     }
 }

@@ -1,5 +1,7 @@
 //! `antiphon explain`.
 
+mod node;
+
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -8,38 +10,39 @@ use std::{
 use antiphon_admin::{Answer, ReportQuery};
 use antiphon_core::{Assumption, ExplainQuery, Explanation, MemberView, RegionId, Snapshot};
 use antiphon_gateway::config::{self, Teams};
-use antiphon_wire::{EventSubject, Identity, Subject};
+use antiphon_wire::Subject;
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use futures_util::future::join_all;
 
+use self::node::NamedNode;
 use crate::command::{caller_id, runtime};
 use crate::{
     Exit, Failure,
-    output::{Format, quoted, screen::message},
+    output::{Format, human, screen::message},
     resource::explain,
     simulation::snapshot::SimulatedFabric,
     source::{
         admin::{AdminArgs, AdminConnection},
         archive::Archive,
         arrivals,
+        whereabouts::Whereabouts,
     },
     suggest::did_you_mean,
 };
 
 /// The time that a gateway of another region may take to answer.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// The collective in advice, unless the gateway's region has only others.
-const USUAL_COLLECTIVE: &str = "mcollective";
 
 /// The arguments of `antiphon explain`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// The NATS subject of a request, of a reply (choria.federation.REGION.collective), or of a
-    /// request from a Choria Federation client (choria.federation.NAME.federation)
-    #[arg(required_unless_present = "collective")]
+    /// The name of a node, or the NATS subject of a request, of a reply
+    /// (choria.federation.REGION.collective), or of a request from a Choria Federation client
+    /// (choria.federation.NAME.federation)
+    #[arg(required_unless_present = "collective", value_name = "NODE|SUBJECT")]
     subject: Option<String>,
-    /// The collective, instead of a subject. With a Choria Federation subject, --collective,
+    /// The collective of the node, or instead of a subject. With a Choria Federation subject, --collective,
     /// --agent and --identity describe the request inside the message
     #[arg(long, value_name = "NAME")]
     collective: Option<String>,
@@ -104,34 +107,49 @@ fn supposition(text: &str) -> Result<Wanted, String> {
 /// Asks the gateway what it would do with a message, and shows the answer.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let asked = args.asked()?;
-    let answer = match &args.archive {
-        Some(file) => args.explain_then(file, &asked).map_err(Failure::usage)?,
-        None => runtime()?.block_on(args.explain(&asked))?,
+    let Explained { answer, node } = match &args.archive {
+        Some(file) => args.explain_then(file, asked).map_err(Failure::usage)?,
+        None => runtime()?.block_on(args.explain(asked))?,
     };
+    let explanation = &answer.content;
     let supposed: Vec<String> =
         args.what_if.iter().map(|assumption| assumption.text.clone()).collect();
-    let tables = explain::tables(&answer.content, &supposed);
-    args.output.show_either(&tables, &explain::document(&answer, &supposed))?;
-    Ok(if answer.content.is_deliverable() { Exit::Good } else { Exit::Problem })
+    let head = node.iter().map(|node| node.table(explanation));
+    let tables: Vec<_> = head.chain(explain::tables(explanation, &supposed)).collect();
+    let document = explain::document(&answer, &supposed);
+    args.output
+        .show_either(&tables, &document.with_node(node.as_ref().map(|it| &it.whereabouts)))?;
+    let is_good = match &node {
+        // A what-if question is about routes, whatever the node does at the moment.
+        Some(node) if supposed.is_empty() || node.is_connected() => node.gets(explanation),
+        Some(_) | None => explanation.is_deliverable(),
+    };
+    Ok(if is_good { Exit::Good } else { Exit::Problem })
+}
+
+/// An explanation, with the node if the user has given its name.
+struct Explained {
+    answer: Answer<Explanation>,
+    node: Option<NamedNode>,
 }
 
 /// Asks the gateways that know the rules: one of the region where the message is published, and one
-/// of each region that gets it.
+/// of each region that gets it or has rules for carrying it.
 pub(crate) async fn ask(
     gateway: &mut AdminConnection,
     asked: &ExplainQuery,
 ) -> Result<Answer<Explanation>, Failure> {
     let mut explained = ask_origin(gateway, asked).await?;
-    let destinations = arrivals::destinations(&explained.content);
-    if destinations.is_empty() {
+    let regions = arrivals::regions_to_ask(&explained.content);
+    if regions.is_empty() {
         return Ok(explained);
     }
     let core = gateway.report().await?.core;
     let question = arrivals::question(asked, &explained.content);
-    let answers = destinations.iter().map(|region| ask_region(gateway, &core, region, &question));
+    let answers = regions.iter().map(|region| ask_region(gateway, &core, region, &question));
     let answers = join_all(answers).await;
-    for (region, answer) in destinations.iter().zip(answers) {
-        arrivals::add(&mut explained.content, region, answer);
+    for (region, answer) in regions.iter().zip(answers) {
+        arrivals::add(&mut explained.content, region, &answer);
     }
     Ok(explained)
 }
@@ -200,51 +218,42 @@ async fn separates_teams(
 
 impl Args {
     /// Asks a gateway in the snapshot of a simulation.
-    fn explain_then(
-        &self,
-        file: &Path,
-        asked: &ExplainQuery,
-    ) -> anyhow::Result<Answer<Explanation>> {
+    fn explain_then(&self, file: &Path, mut asked: ExplainQuery) -> anyhow::Result<Explained> {
         let archive = Archive::read(file)?;
+        let gateway = self.admin.gateway().unwrap_or(&archive.asked);
+        let own = archive.report(gateway).with_context(|| {
+            let known = human::list(archive.reports.iter().map(|report| &report.core.gateway));
+            format!("the archive has no report of {gateway}, only of {known}")
+        })?;
+        let name = self.subject.as_deref().filter(|subject| node::is_name(subject));
+        let node =
+            name.map(|name| Whereabouts::without_lists(name, own, "a snapshot has no node lists"));
+        let node = node.map(|node| NamedNode::new(node, self.collective.as_deref(), &own.core));
+        if let Some(node) = &node {
+            asked.subject = node.subject();
+        }
         let answer = SimulatedFabric::of(&archive)
-            .and_then(|moment| moment.explain(&archive.asked, asked))
+            .and_then(|moment| moment.explain(gateway, &asked))
             .with_context(|| file.display().to_string())?;
-        let own = archive.reports.iter().find(|report| report.core.gateway == archive.asked);
-        if let Some(note) = own.and_then(|report| self.note_for_node(&report.core)) {
-            message(note);
-        }
-        Ok(answer)
-    }
-
-    /// Returns a note with the command for a node, if the argument is not one of Choria's subjects, and
-    /// could be a node's name.
-    fn note_for_node(&self, core: &Snapshot) -> Option<String> {
-        let Subject::Other(name) = Subject::parse(self.subject.as_ref()?).ok()? else {
-            return None;
-        };
-        if EventSubject::try_from(name.as_str()).is_ok()
-            || Identity::try_from(name.as_str()).is_err()
-        {
-            return None;
-        }
-        let own = core.regions.iter().filter(|region| region.ours);
-        let collectives = own.flat_map(|region| region.collectives.iter().chain(&region.observed));
-        let collective = collectives.map(String::as_str).min_by_key(|it| *it != USUAL_COLLECTIVE);
-        let subject = format!("{}.node.{name}", collective.unwrap_or(USUAL_COLLECTIVE));
-        let line = retyped(&name, &subject);
-        Some(format!(
-            "{name} is not one of Choria's subjects. To explain a request to a node of that name, run:\n  {line}"
-        ))
+        Ok(Explained { answer, node })
     }
 
     /// Asks the gateway, and suggests a similar name if one is unknown.
-    async fn explain(&self, asked: &ExplainQuery) -> Result<Answer<Explanation>, Failure> {
+    async fn explain(&self, mut asked: ExplainQuery) -> Result<Explained, Failure> {
         let mut gateway = self.admin.connect().await?;
-        let asked =
-            &ExplainQuery { what_if: self.assumptions(&mut gateway).await?, ..asked.clone() };
-        let answer = match ask(&mut gateway, asked).await {
+        let own = gateway.report().await?;
+        let core = &own.core;
+        let node = match &self.subject {
+            Some(argument) => node::find(&mut gateway, &own, argument).await?,
+            None => None,
+        };
+        let node = node.map(|node| NamedNode::new(node, self.collective.as_deref(), core));
+        if let Some(node) = &node {
+            asked.subject = node.subject();
+        }
+        asked.what_if = self.assumptions(&mut gateway).await?;
+        let answer = match ask(&mut gateway, &asked).await {
             Err(failure) if failure.exit == Exit::Usage => {
-                let core = gateway.report().await?.core;
                 let from = self.from.as_ref().map(RegionId::as_str).unwrap_or_default();
                 let hint =
                     did_you_mean(from, core.regions.iter().map(|region| region.region.as_str()));
@@ -253,17 +262,15 @@ impl Args {
             answer => answer?,
         };
         let collective = asked.subject.split('.').next().unwrap_or_default();
-        if !answer.content.is_deliverable() {
-            let core = gateway.report().await?.core;
-            let known = || core.regions.iter().flat_map(|region| &region.collectives);
-            let hint = did_you_mean(collective, known().map(String::as_str));
-            if let Some(note) = self.note_for_node(&core) {
-                message(note);
-            } else if !known().any(|name| name == collective) && !hint.is_empty() {
-                message(format_args!("no region holds a collective {collective}{hint}"));
-            }
+        let known = || core.regions.iter().flat_map(|region| &region.collectives);
+        let hint = did_you_mean(collective, known().map(String::as_str));
+        if !answer.content.is_deliverable()
+            && !known().any(|name| name == collective)
+            && !hint.is_empty()
+        {
+            message(format_args!("no region exports a collective {collective}{hint}"));
         }
-        Ok(answer)
+        Ok(Explained { answer, node })
     }
 
     /// Returns the assumptions, with the defaults that a policy would get at the gateway that answers.
@@ -280,11 +287,13 @@ impl Args {
     }
 
     fn asked(&self) -> Result<ExplainQuery, Failure> {
-        let described = self.described()?;
         let (subject, targets) = match &self.subject {
-            None => (described.unwrap_or_default(), Vec::new()),
+            None => (self.described()?.unwrap_or_default(), Vec::new()),
             Some(subject) if is_federated(subject) => {
-                (subject.clone(), described.into_iter().collect())
+                (subject.clone(), self.described()?.into_iter().collect())
+            }
+            Some(name) if node::is_name(name) && self.identity.is_none() => {
+                (name.clone(), Vec::new())
             }
             Some(_) if self.collective.is_some() => {
                 let problem = "use either a subject or --collective: both together are only for \
@@ -317,17 +326,6 @@ impl Args {
             }
         }
     }
-}
-
-/// Returns the command that the user typed, with another subject. It keeps all options, including those
-/// that select the gateway.
-fn retyped(old: &str, new: &str) -> String {
-    let typed = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
-    let mut words: Vec<String> = typed.collect();
-    if let Some(subject) = words.iter_mut().skip(1).find(|word| *word == old) {
-        new.clone_into(subject);
-    }
-    words.iter().fold("antiphon".to_owned(), |line, word| format!("{line} {}", quoted(word)))
 }
 
 /// Returns true if clients of Choria Federation publish on this subject.

@@ -5,7 +5,7 @@ mod deliver;
 use std::{path::PathBuf, time::Duration};
 
 use antiphon_admin::Report;
-use antiphon_core::{ExplainQuery, RegionId, Trace};
+use antiphon_core::{ExplainQuery, Explanation, RegionId, Trace};
 use antiphon_wire::EventSubject;
 use anyhow::anyhow;
 
@@ -13,10 +13,14 @@ use crate::command::{client_source::ClientSource, runtime};
 use crate::{
     Exit, Failure,
     output::{CommandLine, Format, human, screen::message},
-    resource::trace::{self, Delivery},
+    resource::{
+        trace::{self, Delivery},
+        whereabouts,
+    },
     source::{
         admin::{AdminArgs, AdminConnection},
         target::Target,
+        whereabouts::{Presence, Whereabouts},
     },
     suggest::did_you_mean,
 };
@@ -24,12 +28,12 @@ use crate::{
 /// The arguments of `antiphon trace`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// A region, a node, or the subject of an event. For a node or an event, all regions that may
-    /// have the node or receive the event are traced
+    /// A region, a node, or the subject of an event. For a node, the command shows whether it is
+    /// connected, and traces its region. For an event, it traces all regions that receive it
     to: String,
-    /// The node's collective
-    #[arg(long, value_name = "NAME", default_value = "mcollective")]
-    collective: String,
+    /// The node's collective [default: mcollective, or another one of the node]
+    #[arg(long, value_name = "NAME")]
+    collective: Option<String>,
     /// How long to wait for gateways to reply
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = humantime::parse_duration)]
     timeout: Duration,
@@ -46,96 +50,146 @@ pub struct Args {
     admin: AdminArgs,
 }
 
+/// The regions to trace, and what is known of the node if the user has named one.
+#[derive(Debug, Default)]
+struct Destination {
+    regions: Vec<RegionId>,
+    node: Option<NamedNode>,
+}
+
+#[derive(Debug)]
+struct NamedNode {
+    whereabouts: Whereabouts,
+    collective: String,
+    /// The reason why a request would not be sent to the node.
+    obstacle: Option<String>,
+}
+
 /// Sends probes along the route of messages. Nodes do not receive them, unless `--deliver` asks for
 /// a ping.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
-    let (report, traces, delivery) = runtime()?.block_on(args.trace())?;
-    let delivery = delivery.as_ref();
-    let document = trace::document((&report).into(), &traces, delivery);
-    args.output.show_either(&trace::tables(&traces, delivery), &document)?;
-    let good = traces.iter().all(Trace::is_good) && delivery.is_none_or(Delivery::is_good);
-    Ok(if good { Exit::Good } else { Exit::Problem })
+    runtime()?.block_on(args.trace())
 }
 
 impl Args {
-    async fn trace(&self) -> Result<(Report, Vec<Trace>, Option<Delivery>), Failure> {
+    async fn trace(&self) -> Result<Exit, Failure> {
         let mut asked = self.admin.connect().await?;
         let report = asked.report().await?;
+        let Destination { regions, node } = self.destination(&mut asked, &report).await?;
         let mut traces = Vec::new();
-        for region in self.regions(&mut asked, &report).await? {
+        for region in regions {
             let traced = asked.trace(&Target::of(&report.core), region, self.timeout).await?;
             traces.push(traced.map_err(|why| Failure::problem(anyhow!(why)))?);
         }
-        let delivery = self.delivery(&report).await?;
-        Ok((report, traces, delivery))
+        let delivery = match node.as_ref().filter(|_| self.deliver) {
+            Some(node) => Some(self.ping(&report, &node.collective).await?),
+            None => None,
+        };
+        let head =
+            node.iter().map(|it| whereabouts::table(&it.whereabouts, it.obstacle.as_deref()));
+        let tables: Vec<_> = head.chain(trace::tables(&traces, delivery.as_ref())).collect();
+        let document = trace::document((&report).into(), &traces, delivery.as_ref());
+        let document = document.with_node(node.as_ref().map(|node| &node.whereabouts));
+        self.output.show_either(&tables, &document)?;
+        let is_good = match delivery.as_ref() {
+            Some(delivery) => delivery.is_good(),
+            None => {
+                traces.iter().all(Trace::is_good) && node.as_ref().is_none_or(NamedNode::may_reply)
+            }
+        };
+        Ok(if is_good { Exit::Good } else { Exit::Problem })
     }
 
-    async fn delivery(&self, report: &Report) -> Result<Option<Delivery>, Failure> {
-        if !self.deliver {
-            return Ok(None);
-        }
+    async fn ping(&self, report: &Report, collective: &str) -> Result<Delivery, Failure> {
         let who = ClientSource { lab: self.admin.lab(), file: self.client.as_deref() };
-        let region = report.core.region.as_str();
-        Box::pin(deliver::deliver(&who, region, &self.collective, &self.to)).await.map(Some)
+        Box::pin(deliver::deliver(&who, report.core.region.as_str(), collective, &self.to)).await
     }
 
-    /// Returns the given region, or the regions to which a request for the given node or the given
-    /// event would go.
-    async fn regions(
+    /// Returns the given region, or the regions of the given event or node.
+    async fn destination(
         &self,
         asked: &mut AdminConnection,
         report: &Report,
-    ) -> Result<Vec<RegionId>, Failure> {
-        let here = &report.core;
-        let named = here.regions.iter().find(|view| view.region.as_str() == self.to);
-        let is_event = EventSubject::is_legal(&self.to);
-        if (named.is_some() || is_event) && self.deliver {
-            let text = anyhow!("--deliver pings one node: name it instead of {}", self.to);
-            return Err(Failure::usage(text));
+    ) -> Result<Destination, Failure> {
+        let (to, here) = (&self.to, &report.core);
+        let named = here.regions.iter().find(|view| view.region.as_str() == to);
+        if named.is_none() && !EventSubject::is_legal(to) {
+            return self.node(asked, report).await;
         }
-        if let Some(region) = named {
-            let ours = anyhow!(
-                "{} is the region of the connected gateway {}: name another one",
-                self.to,
-                here.gateway
-            );
-            return if region.ours {
-                Err(Failure::usage(ours))
-            } else {
-                Ok(vec![region.region.clone()])
-            };
+        if self.deliver {
+            return Err(Failure::usage(anyhow!(
+                "--deliver pings one node: name it instead of {to}"
+            )));
         }
-        let known = here.regions.iter().map(|view| view.region.as_str());
-        let hint = did_you_mean(&self.to, known);
-        // Identities of nodes are host names with a domain.
-        if !hint.is_empty() && !self.to.contains('.') {
-            return Err(Failure::usage(anyhow!("no region is called {}{hint}", self.to)));
-        }
-        let subject = if is_event {
-            self.to.clone()
-        } else {
-            format!("{}.node.{}", self.collective, self.to)
+        let regions = match named {
+            Some(view) if view.ours => {
+                let gateway = &here.gateway;
+                return Err(Failure::usage(anyhow!(
+                    "{to} is the region of the connected gateway {gateway}: name another one"
+                )));
+            }
+            Some(view) => vec![view.region.clone()],
+            None => receivers(&explain(asked, to.clone()).await?),
         };
-        let wanted = ExplainQuery { subject, ..ExplainQuery::default() };
-        let explained = asked.explain(&wanted).await?.content;
-        let accepted =
-            explained.candidates.into_iter().filter(|candidate| candidate.rejection.is_none());
-        let regions: Vec<RegionId> = accepted.map(|candidate| candidate.region).collect();
         if regions.is_empty() {
-            let to = &self.to;
-            return Err(Failure::problem(if is_event {
-                let explain = CommandLine::new("antiphon explain").value(to);
-                anyhow!("no other region gets {to}: see {explain}")
-            } else {
-                anyhow!("no region is called {to}, and no region may have a node {to}")
-            }));
+            let explain = CommandLine::new("antiphon explain").value(to);
+            return Err(Failure::problem(anyhow!("no other region gets {to}: see {explain}")));
         }
-        if !self.deliver && !self.to.contains('.') {
-            let (to, regions) = (&self.to, human::list(&regions));
-            message(format_args!(
-                "{to} is not a region: traced as a node, which may be in {regions}"
-            ));
-        }
-        Ok(regions)
+        Ok(Destination { regions, node: None })
     }
+
+    /// Returns the regions whose lists have the node. If that is unknown, returns those to which a
+    /// request for it would go.
+    async fn node(
+        &self,
+        asked: &mut AdminConnection,
+        report: &Report,
+    ) -> Result<Destination, Failure> {
+        let (to, here) = (&self.to, &report.core);
+        let whereabouts = Whereabouts::query(asked, report, to).await?;
+        // The names of most nodes have a domain.
+        let may_be_region = whereabouts.entries.is_empty() && !to.contains('.');
+        let hint = did_you_mean(to, here.regions.iter().map(|view| view.region.as_str()));
+        if may_be_region && !hint.is_empty() {
+            return Err(Failure::usage(anyhow!("no region is called {to}{hint}")));
+        }
+        let collective =
+            self.collective.as_deref().unwrap_or(whereabouts.collective(here)).to_owned();
+        let explanation = explain(asked, format!("{collective}.node.{to}")).await?;
+        let mut obstacle = whereabouts.obstacle(&collective, &explanation);
+        let listed = whereabouts.entries.iter().map(|entry| entry.region.clone());
+        let mut regions: Vec<RegionId> = listed.filter(|region| *region != here.region).collect();
+        if whereabouts.presence() == Presence::Unknown {
+            regions = receivers(&explanation);
+            if regions.is_empty() {
+                obstacle = Some("a request for it is sent to no other region".to_owned());
+            } else if may_be_region && !self.deliver {
+                let regions = human::list(&regions);
+                message(format_args!(
+                    "{to} is not a region: traced as a node, which may be in {regions}"
+                ));
+            }
+        }
+        Ok(Destination { regions, node: Some(NamedNode { whereabouts, collective, obstacle }) })
+    }
+}
+
+impl NamedNode {
+    /// Returns true unless it is known that the node would not get a request.
+    fn may_reply(&self) -> bool {
+        match self.whereabouts.presence() {
+            Presence::Connected | Presence::Unknown => self.obstacle.is_none(),
+            Presence::Offline | Presence::Absent => false,
+        }
+    }
+}
+
+async fn explain(asked: &mut AdminConnection, subject: String) -> Result<Explanation, Failure> {
+    Ok(asked.explain(&ExplainQuery { subject, ..ExplainQuery::default() }).await?.content)
+}
+
+/// Returns the regions to which an explained message is sent.
+fn receivers(explanation: &Explanation) -> Vec<RegionId> {
+    let accepted = explanation.candidates.iter().filter(|candidate| candidate.rejection.is_none());
+    accepted.map(|candidate| candidate.region.clone()).collect()
 }

@@ -46,7 +46,7 @@ pub const fn meaning(reason: DropReason) -> &'static str {
         DropReason::ServiceAbsent => "the service has stopped there; the next region is tried",
         DropReason::LocalNode => "for a node of its own region",
         DropReason::ServiceInterestUnknown => "a local service may have taken it",
-        DropReason::NoRegion => "no other region holds the collective, or wants the event",
+        DropReason::NoRegion => "no other region exports the collective, or wants the event",
         DropReason::FederationIncomplete => {
             "federated without targets, request id or reply subject"
         }

@@ -9,7 +9,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::verdict;
-use crate::resource::{document::Header, millis, some};
+use crate::{
+    resource::{document::Header, millis, some, whereabouts},
+    source::whereabouts::Whereabouts,
+};
 
 /// The route of a message, with the reasons, also for regions that do not get it.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -49,6 +52,18 @@ pub struct Document<'a> {
     checks: Vec<Check<'a>>,
     /// All regions, with the decision for each.
     candidates: Vec<Candidate<'a>>,
+    /// What the regions' lists know of the node. Left out unless the argument is a node's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("$comment" = "since 0.11.0"))]
+    node: Option<whereabouts::Entry<'a>>,
+}
+
+impl<'a> Document<'a> {
+    /// Adds what the regions' lists know of the node.
+    #[must_use]
+    pub fn with_node(self, node: Option<&'a Whereabouts>) -> Self {
+        Self { node: node.map(whereabouts::entry), ..self }
+    }
 }
 
 /// One check of the message.
@@ -78,7 +93,8 @@ struct Candidate<'a> {
     hint: Option<Hint>,
     /// The route to the region; null if it does not get the message.
     way: Option<Way<'a>>,
-    /// The decision of the region's own rules; null if they were not asked.
+    /// The decision of the region's own rules, or the refusal by the transit rules of a region on the
+    /// way; null if they were not asked.
     arrival: Option<&'a Arrival>,
 }
 
@@ -145,6 +161,7 @@ pub fn document<'a>(answer: &'a Answer<Explanation>, supposed: &'a [String]) -> 
         hold_ms: millis(explanation.hold),
         checks: checks.collect(),
         candidates: explanation.candidates.iter().map(candidate).collect(),
+        node: None,
     }
 }
 

@@ -5,9 +5,12 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{Delivery, is_unequal, last, skew, verdict};
-use crate::resource::{
-    document::{Header, Timestamp},
-    micros, millis,
+use crate::{
+    resource::{
+        document::{Header, Timestamp},
+        micros, millis, whereabouts,
+    },
+    source::whereabouts::Whereabouts,
 };
 
 /// The route of a message to a region and back. The gateway that was asked sent the probes.
@@ -20,6 +23,18 @@ pub struct Document<'a> {
     traces: Vec<Probe<'a>>,
     /// The discovery ping of --deliver; null without this option.
     delivery: Option<Ping<'a>>,
+    /// What the regions' lists know of the node. Left out unless the argument is a node's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("$comment" = "since 0.11.0"))]
+    node: Option<whereabouts::Entry<'a>>,
+}
+
+impl<'a> Document<'a> {
+    /// Adds what the regions' lists know of the node.
+    #[must_use]
+    pub fn with_node(self, node: Option<&'a Whereabouts>) -> Self {
+        Self { node: node.map(whereabouts::entry), ..self }
+    }
 }
 
 /// The route to one region and back.
@@ -127,7 +142,7 @@ pub fn document<'a>(
         timeout_ms: millis(ping.timeout),
         error: ping.error.as_deref(),
     });
-    Document { header, traces: traces.iter().map(probe).collect(), delivery }
+    Document { header, traces: traces.iter().map(probe).collect(), delivery, node: None }
 }
 
 fn probe(trace: &Trace) -> Probe<'_> {

@@ -243,22 +243,26 @@ fn first_example_in_the_help_needs_no_checkout() {
 }
 
 #[test]
-fn explain_prints_the_command_for_a_node_that_was_given_as_a_subject() {
+fn explain_takes_a_node_and_a_gateway_in_a_snapshot() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("quiet.gz").to_str().unwrap().to_owned();
     antiphon(&["sim", "run", &scenario(&folder, "quiet.toml", QUIET), "--snapshot", &file]);
-    let explain = |subject| antiphon(&["explain", "--from", "eu", subject, "--archive", &file]);
+    let explain = |words: &[&str]| {
+        antiphon(
+            &[&["explain", "n1.us.example.net", "--archive", &file, "-o", "json"], words].concat(),
+        )
+    };
 
-    let wrong = explain("n1.us.example.net");
+    let first = explain(&[]);
 
-    assert_eq!(code(&wrong), 2);
-    let advised = shlex::split(text(&wrong.stderr).lines().last().unwrap()).unwrap();
-    let subject = "mcollective.node.n1.us.example.net";
-    assert_eq!(advised, ["antiphon", "explain", "--from", "eu", subject, "--archive", &file]);
-    assert!(text(&explain(subject).stdout).contains("a request for n1.us.example.net"));
-    for subject in [subject, "choria.machine.transition"] {
-        assert_eq!(text(&explain(subject).stderr), "", "{subject}");
-    }
+    assert_eq!(code(&first), 0, "{}", text(&first.stderr));
+    assert_eq!(json(&first)["subject"], "mcollective.node.n1.us.example.net");
+    assert_eq!(json(&first)["node"]["state"], "unknown");
+    assert_eq!(json(&explain(&["--gateway", "us-2"]))["gateway"], "us-2");
+    assert_eq!(json(&explain(&["--gateway", "eu-2", "--from", "eu"]))["gateway"], "eu-2");
+    let unknown = explain(&["--gateway", "ap-1"]);
+    assert_eq!(code(&unknown), 64);
+    assert!(text(&unknown.stderr).contains("no report of ap-1"), "{}", text(&unknown.stderr));
 }
 
 #[test]

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use self::{
     assumptions::Assumptions,
     checks::{check, describe, failed, hint_detail, malformed, no_message, passed, rules, unheard},
-    path::{EntryPoint, SampleMessage, transit_note},
+    path::{EntryPoint, SampleMessage, ruled_carriers},
 };
 use crate::{
     CandidateView, CheckResult, DropReason, ExplainError, ExplainQuery, Explanation, Gateway,
@@ -338,14 +338,18 @@ impl Explainer<'_> {
                 Some(Rejection::NotThere { .. }) => hint_detail(hint),
                 Some(rejection) => rejection.to_string(),
                 None if ours => asked.export_reason(region),
-                None => "it holds the collective".to_owned(),
+                None => "it exports the collective".to_owned(),
             };
             let way = rejection.is_none().then(|| self.path_to(&entry_point, &sample, region));
             let arrives = way.is_some() && !ours && region == self.view.region();
             let arrival = arrives.then(|| self.explain_arrival(asking, entering, &origin));
-            let detail =
-                detail + &transit_note(self.view.adverts.database(), &origin, region, way.as_ref());
-            CandidateView { hint, way, arrival, ..CandidateView::new(region, rejection, detail) }
+            let database = self.view.adverts.database();
+            let ruled_by = ruled_carriers(database, &origin, region, way.as_ref());
+            let is_between = !ours && ![&origin, self.view.region()].contains(&region);
+            let transit =
+                is_between.then(|| self.explain_transit(asking, entering, &origin, region));
+            let view = CandidateView::new(region, rejection, detail);
+            CandidateView { hint, way, arrival, ruled_by, transit, ..view }
         };
         let views = decision.candidates.iter().map(|it| view(&it.region, &it.verdict));
         explanation.candidates = views.collect();

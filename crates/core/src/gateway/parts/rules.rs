@@ -156,13 +156,13 @@ impl Rules {
         self.policing.charge_caller(facts, head, messages);
     }
 
-    /// Returns what our accept rules decide about a request or an event of another region, and a text
-    /// for operators about the rule.
-    pub(crate) fn judge_accept(
+    /// Returns what our accept or transit rules decide about a request or an event of another region,
+    /// and a text for operators about the rule.
+    pub(crate) fn judge_foreign(
         &self,
         asked: &PolicyRequest<'_>,
     ) -> (Result<(), DropReason>, String) {
-        self.policing.judge_accept(asked)
+        self.policing.judge_foreign(asked)
     }
 
     pub(crate) fn try_policy(&self, policy: &Policy, now: Duration) -> PolicyTrial {

@@ -1,4 +1,5 @@
-//! The decision of our own rules about a request that arrives from another region.
+//! The decision of our own rules about a request that arrives from another region, or passes
+//! through ours.
 
 use super::{Asking, Explainer};
 use crate::{
@@ -24,7 +25,7 @@ impl Explainer<'_> {
         from: &RegionId,
     ) -> Arrival {
         let refuse = |reason, detail: String| Arrival { refused: Some(reason), detail };
-        let IncomingRequest { head, payload, .. } = request;
+        let head = &request.head;
         if !self.view.config.export.contains(&head.collective) {
             let detail = format!("it does not accept the collective {}", head.collective);
             return refuse(DropReason::NotAccepted, detail);
@@ -42,23 +43,49 @@ impl Explainer<'_> {
         if let Err(rejection) = halted {
             return refuse(rejection.reason(), rejection.to_string());
         }
-        let mut facts = RequestFacts::head(CallerProof::Verified, asking.now);
         let check =
             PolicyCheck { direction: Direction::Accept, from, to: self.view.region(), head };
-        let learned = match asking.asked.payload {
-            Some(_) => facts.gather(self.rules.policy(), check, payload).map(drop),
-            None => {
-                facts.action = Some(asking.asked.action.clone());
-                Ok(())
-            }
-        };
-        let (verdict, mut detail) = self.rules.judge_accept(&facts.asked(check));
+        let Arrival { refused, mut detail } = self.judge(asking, request, check);
         if !self.rules.accepts(&head.collective, self.view)
             && !self.broker.is_bystander(self.view, self.rules)
         {
             detail +=
                 "; now it only observes, and this is what follows after `antiphon observe off`";
         }
+        Arrival { refused, detail }
+    }
+
+    /// Explains whether our transit rules allow a request between two other regions.
+    pub(super) fn explain_transit(
+        &self,
+        asking: Asking<'_>,
+        request: &IncomingRequest,
+        from: &RegionId,
+        to: &RegionId,
+    ) -> Arrival {
+        if let Some(end) = [from, to].into_iter().find(|end| self.rules.shuts_out(end)) {
+            let detail = format!("its policy shuts out {end}");
+            return Arrival { refused: Some(DropReason::ShutOut), detail };
+        }
+        let check = PolicyCheck { direction: Direction::Transit, from, to, head: &request.head };
+        self.judge(asking, request, check)
+    }
+
+    fn judge(
+        &self,
+        asking: Asking<'_>,
+        request: &IncomingRequest,
+        check: PolicyCheck<'_>,
+    ) -> Arrival {
+        let mut facts = RequestFacts::head(CallerProof::Verified, asking.now);
+        let learned = match asking.asked.payload {
+            Some(_) => facts.gather(self.rules.policy(), check, &request.payload).map(drop),
+            None => {
+                facts.action = Some(asking.asked.action.clone());
+                Ok(())
+            }
+        };
+        let (verdict, detail) = self.rules.judge_foreign(&facts.asked(check));
         Arrival { refused: learned.and(verdict).err(), detail }
     }
 }

@@ -134,7 +134,7 @@ impl Explainer<'_> {
         let (accepted, detail) = if self.rules.shuts_out(from) {
             (Err(DropReason::ShutOut), format!("its policy shuts out {from}"))
         } else if self.rules.wants_event(subject, from, self.view.config) {
-            self.rules.judge_accept(&as_request(Direction::Accept, from, ours, subject))
+            self.rules.judge_foreign(&as_request(Direction::Accept, from, ours, subject))
         } else {
             (Err(DropReason::NotAccepted), "it does not want such events".to_owned())
         };

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::{Explainer, assumptions::Assumptions};
 use crate::{
     Body, Creator, EndToEnd, Explanation, Frame, GatewayId, Hop, NextStep, NodeEvent, PathToRegion,
-    RegionId, ReplyBody, RequestBody, Route, Target, UnitId,
+    RegionId, ReplyBody, RequestBody, Route, Target, Topology, UnitId,
     fabric::{
         database::Database,
         routes::{RoutingContext, RoutingStep, Table, next_routing_step},
@@ -138,25 +138,39 @@ impl Explainer<'_> {
     }
 }
 
-/// Returns a note about regions on the path whose own rules refuse some of the traffic of
-/// others. These rules are not known here, and no route avoids a single refusal.
+/// Returns the regions on the path whose own rules refuse some of the traffic of others, or shut out
+/// one of its ends. These rules are not known here, and no route avoids a single refusal.
+pub(super) fn ruled_carriers(
+    database: &Database,
+    from: &RegionId,
+    to: &RegionId,
+    way: Option<&PathToRegion>,
+) -> BTreeSet<RegionId> {
+    let passed: BTreeSet<&RegionId> =
+        way.iter().flat_map(|way| &way.path).map(|leg| &leg.region).collect();
+    let between = |region: &RegionId| region != from && region != to && passed.contains(region);
+    let is_ruled = |topology: &Topology| {
+        topology.transit_ruled
+            || [from, to].iter().any(|end| topology.carriers.never.contains(*end))
+    };
+    database
+        .topologies()
+        .filter(|(_, region, topology)| is_ruled(topology) && between(region))
+        .map(|(_, region, _)| region.clone())
+        .collect()
+}
+
+/// Returns a note about the [`ruled_carriers`], for messages about which they cannot be asked.
 pub(super) fn transit_note(
     database: &Database,
     from: &RegionId,
     to: &RegionId,
     way: Option<&PathToRegion>,
 ) -> String {
-    let passed: BTreeSet<&RegionId> =
-        way.iter().flat_map(|way| &way.path).map(|leg| &leg.region).collect();
-    let between = |region: &RegionId| region != from && region != to && passed.contains(region);
-    let ruled: BTreeSet<&str> = database
-        .topologies()
-        .filter(|(_, region, topology)| topology.transit_ruled && between(region))
-        .map(|(_, region, _)| region.as_str())
-        .collect();
+    let ruled = ruled_carriers(database, from, to, way);
     if ruled.is_empty() {
         return String::new();
     }
-    let names = ruled.into_iter().collect::<Vec<_>>().join(", ");
+    let names = ruled.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");
     format!("; on the way {names} may refuse it by transit rules of its own")
 }

@@ -163,25 +163,26 @@ impl Policing {
         self.permits(&asked).inspect_err(|_| self.count(&asked, end.body.units(), now.mono))
     }
 
-    /// Returns what our accept rules decide about a request or an event of another region, and a text
-    /// for operators about the rule.
-    pub(crate) fn judge_accept(
+    /// Returns what our accept or transit rules decide about a request or an event of another region,
+    /// and a text for operators about the rule.
+    pub(crate) fn judge_foreign(
         &self,
         asked: &PolicyRequest<'_>,
     ) -> (Result<(), DropReason>, String) {
+        let list = asked.direction.label();
         let detail = match self.policy.judge(asked) {
             Verdict::Ruled(Effect::Allow, Some(rule)) => {
-                format!("accept rule {} allows it", rule.name)
+                format!("{list} rule {} allows it", rule.name)
             }
             Verdict::Ruled(Effect::Deny, Some(rule)) => {
-                format!("accept rule {} denies it", rule.name)
+                format!("{list} rule {} denies it", rule.name)
             }
-            Verdict::Ruled(Effect::Allow, None) => "no accept rule denies it".to_owned(),
+            Verdict::Ruled(Effect::Allow, None) => format!("no {list} rule denies it"),
             Verdict::Ruled(Effect::Deny, None) => {
-                "no accept rule matches, and the default denies it".to_owned()
+                format!("no {list} rule matches, and the default denies it")
             }
             Verdict::WantsAction | Verdict::WantsProof | Verdict::Forged => {
-                "an accept rule needs more than is known of the request".to_owned()
+                format!("the {list} rules need more than is known of the request")
             }
         };
         (self.permits(asked), detail)

@@ -1,0 +1,114 @@
+//! What the regions' lists know of one node. `explain` and `trace` begin with it.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use antiphon_admin::nodes::{NodeState, NodeView, NoticeKind};
+use antiphon_core::RegionId;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::document::Timestamp;
+use crate::{
+    output::{
+        human,
+        summary::names,
+        table::{Cell, Table, Tone},
+    },
+    source::{
+        nodes::UnknownNodes,
+        whereabouts::{ListedNode, Presence, Whereabouts},
+    },
+};
+
+/// The most reasons for unavailable lists in a table. The document has all.
+const REASONS_MAX: usize = 10;
+
+/// Returns the table for people. `obstacle` is the reason why a request is not sent to the node.
+#[must_use]
+pub fn table(node: &Whereabouts, obstacle: Option<&str>) -> Table {
+    let tone = match node.presence() {
+        Presence::Connected => Tone::Good,
+        Presence::Offline | Presence::Absent => Tone::Problem,
+        Presence::Unknown => Tone::Warning,
+    };
+    let mut pairs =
+        vec![("node", node.name.as_str().into()), ("state", Cell::from(summary(node)).tone(tone))];
+    pairs.extend(obstacle.map(|why| ("problem", Cell::from(why).tone(Tone::Problem))));
+    let mut by_reason: BTreeMap<&str, Vec<&RegionId>> = BTreeMap::new();
+    for unknown in &node.unknown {
+        by_reason.entry(&unknown.reason).or_default().push(&unknown.region);
+    }
+    for (reason, regions) in by_reason.into_iter().take(REASONS_MAX) {
+        let text = format!("{}: {reason}", names(regions).unwrap_or_default());
+        pairs.push(("no list of", Cell::from(text).tone(Tone::Warning)));
+    }
+    Table::pairs(pairs)
+}
+
+/// Returns the state of the node in one line.
+fn summary(node: &Whereabouts) -> String {
+    let searched = names(&node.searched);
+    match (node.presence(), searched) {
+        (Presence::Connected | Presence::Offline, _) => {
+            let entries = node.entries.iter().map(|entry| describe(entry, node.at));
+            entries.collect::<Vec<_>>().join("; ")
+        }
+        (Presence::Absent, Some(regions)) => {
+            format!("not in the node lists of {regions}: check its name, and that it has started")
+        }
+        (Presence::Unknown, Some(regions)) => {
+            format!("unknown: not in the node lists of {regions}, and the others are unavailable")
+        }
+        (Presence::Absent | Presence::Unknown, None) => {
+            "unknown: no node list is available".to_owned()
+        }
+    }
+}
+
+fn describe(ListedNode { region, node }: &ListedNode, now: Duration) -> String {
+    let ago = human::span(now.saturating_sub(Duration::from_secs(node.seen_secs)));
+    match node.state {
+        NodeState::Connected => format!("connected in {region}"),
+        NodeState::Silent => {
+            format!("offline in {region}: silent, and disconnected by its broker {ago} ago")
+        }
+        NodeState::Left if has_stopped(node) => format!("offline in {region}: stopped {ago} ago"),
+        NodeState::Left => format!("offline in {region}: disconnected {ago} ago"),
+    }
+}
+
+/// Returns true if the node has announced its stop.
+fn has_stopped(node: &NodeView) -> bool {
+    let notice = node.details.as_ref().and_then(|details| details.notice);
+    notice.is_some_and(|notice| notice.kind == NoticeKind::Stopped)
+}
+
+/// What the regions' lists know of a node.
+#[derive(Debug, Serialize, JsonSchema)]
+#[schemars(rename = "NodeWhereabouts")]
+pub(super) struct Entry<'a> {
+    /// Its identity.
+    name: &'a str,
+    /// Its state.
+    state: Presence,
+    /// The state in one line, for people.
+    summary: String,
+    /// The regions whose lists have it.
+    regions: Vec<&'a RegionId>,
+    /// When it was last seen connected, RFC 3339 in UTC; null if no list has it.
+    seen: Option<Timestamp>,
+    /// The regions whose lists are unavailable or out of date.
+    unknown: &'a [UnknownNodes],
+}
+
+pub(super) fn entry(node: &Whereabouts) -> Entry<'_> {
+    let seen = node.entries.iter().map(|entry| entry.node.seen_secs).max();
+    Entry {
+        name: &node.name,
+        state: node.presence(),
+        summary: summary(node),
+        regions: node.entries.iter().map(|entry| &entry.region).collect(),
+        seen: seen.map(|secs| Duration::from_secs(secs).into()),
+        unknown: &node.unknown,
+    }
+}
