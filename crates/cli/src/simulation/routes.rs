@@ -121,7 +121,7 @@ fn ways<'s>(
 }
 
 /// Returns true if gateways of one of the two regions dial the other.
-pub(super) fn are_linked(scenario: &Scenario, region: &str, other: &str) -> bool {
+fn are_linked(scenario: &Scenario, region: &str, other: &str) -> bool {
     let dials = |dialer: &str, other: &str| {
         let specs = spec(scenario, dialer).zip(spec(scenario, other));
         specs.is_none_or(|(from, to)| from.dials(other, to))
@@ -130,8 +130,33 @@ pub(super) fn are_linked(scenario: &Scenario, region: &str, other: &str) -> bool
 }
 
 /// Returns true if the region allows transit.
-pub(super) fn carries(scenario: &Scenario, region: &str) -> bool {
-    spec(scenario, region).and_then(|spec| spec.transit).unwrap_or(true)
+fn carries(scenario: &Scenario, region: &str) -> bool {
+    let allows = spec(scenario, region).and_then(|spec| spec.transit);
+    allows.unwrap_or_else(|| !is_site(scenario, region))
+}
+
+/// Returns true if a hub names the region as one of its sites.
+pub fn is_site(scenario: &Scenario, region: &str) -> bool {
+    let mut patterns = scenario.regions.values().flat_map(|hub| &hub.get_ref().spokes);
+    spec(scenario, region).is_some_and(|spec| spec.spokes.is_empty())
+        && patterns.any(|pattern| pattern.matches(region))
+}
+
+/// Removes the faults of a scenario. Regions that are partitioned for the whole run stay so, because
+/// that is how a scenario describes a firewall.
+pub fn remove_faults(scenario: &mut Scenario) {
+    let steps = std::mem::take(&mut scenario.step);
+    let ends = |names: &[String]| names.iter().cloned().collect::<BTreeSet<String>>();
+    let healed: Vec<_> =
+        steps.iter().filter_map(|it| it.get_ref().heal.as_deref()).map(ends).collect();
+    let is_firewall = |step: &StepSpec| {
+        let Some(names) = &step.partition else { return false };
+        step.at.0.is_zero()
+            && step.lasts.is_none()
+            && names.iter().all(|name| scenario.regions.contains_key(name))
+            && !healed.contains(&ends(names))
+    };
+    scenario.step = steps.into_iter().filter(|step| is_firewall(step.get_ref())).collect();
 }
 
 fn spec<'s>(scenario: &'s Scenario, region: &str) -> Option<&'s RegionSpec> {
@@ -190,6 +215,14 @@ links = [
     fn a_region_that_carries_nothing_for_others_is_no_way() {
         let text = FABRIC.replace("ap = {}", "ap = { transit = false }");
         let mut scenario = Scenario::parse("test", &text).unwrap();
+        assert_eq!(us(&mut scenario, "down:eu-us@1m"), [(0, Some(180)), (60, None)]);
+    }
+
+    #[test]
+    fn lasting_partition_is_a_firewall_and_no_fault() {
+        let steps = r#"step = [{ partition = ["ap", "us"] }, { at = "5s", kill = ["us"] }]"#;
+        let mut scenario = Scenario::parse("test", &format!("{FABRIC}{steps}")).unwrap();
+        remove_faults(&mut scenario);
         assert_eq!(us(&mut scenario, "down:eu-us@1m"), [(0, Some(180)), (60, None)]);
     }
 

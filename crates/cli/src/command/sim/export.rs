@@ -3,9 +3,9 @@
 use crate::{
     Exit, Failure,
     command::{read::print_unanswered, runtime},
-    output::screen::print,
+    output::screen::{message, print},
     simulation::export,
-    source::{Extra, SourceArgs},
+    source::SourceArgs,
 };
 
 /// The arguments of `antiphon sim export`.
@@ -17,7 +17,13 @@ pub struct Args {
 
 /// Prints the topology of a running fabric as a scenario that can be run without changes.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
-    let view = runtime()?.block_on(args.source.view(Extra::None))?;
-    print(&export::export(view.asked_first()))?;
-    Ok(if print_unanswered(&view) { Exit::Problem } else { Exit::Good })
+    // Only each gateway itself knows its policy and its settings.
+    let view = runtime()?.block_on(args.source.widest_view())?;
+    let export = export::export(&view);
+    print(&export.text)?;
+    let has_unanswered = print_unanswered(&view);
+    for warning in &export.warnings {
+        message(format_args!("warning: {warning}"));
+    }
+    Ok(if has_unanswered && args.source.is_for_all() { Exit::Problem } else { Exit::Good })
 }

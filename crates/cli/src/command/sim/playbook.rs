@@ -14,7 +14,7 @@ use super::{files, range::Numbers};
 use crate::{
     Failure,
     command::runtime,
-    simulation::routes::{Outage, reach},
+    simulation::routes::{Outage, is_site, reach, remove_faults},
     suggest::did_you_mean,
 };
 
@@ -113,7 +113,10 @@ impl Args {
             nodes: spec.get_ref().nodes.unwrap_or(NODES),
             reach: reach.remove(name).unwrap_or_default(),
         };
-        Ok(scenario.regions.iter().map(region).collect())
+        // A site does not know the other sites.
+        let is_known =
+            |name: &str| name == from || !is_site(&scenario, &from) || !is_site(&scenario, name);
+        Ok(scenario.regions.iter().filter(|(name, _)| is_known(name)).map(region).collect())
     }
 
     /// Returns the scenario of the fabric, without any faults.
@@ -126,7 +129,7 @@ impl Args {
                 Scenario { regions: regions.collect(), ..Scenario::default() }
             }
         };
-        scenario.step.clear();
+        remove_faults(&mut scenario);
         scenario.run_for = Span(FOR_EVER);
         Ok(scenario)
     }
