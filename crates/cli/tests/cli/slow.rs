@@ -1,3 +1,4 @@
 //! Tests that compute for seconds, which `make test-quick` leaves out.
 
 mod simulation;
+mod topologies;
