@@ -33,9 +33,13 @@ impl Progress {
 
 impl Job {
     pub(crate) fn set_stop_rule(&mut self, rule: StopRule) {
-        // Without `--stop-at`, a rerun must not get three further attempts, even by the job's file.
-        let counts_all_runs =
-            self.has_user_chosen_name() || (rule.majority().is_some() && self.has_earlier_runs());
+        let counts_all_runs = if rule.majority().is_some() {
+            // A rerun must not get three further attempts, even by the job's file. But the failures that a
+            // job has collected before 0.11.0, which had no such rule, must not keep it from continuing.
+            self.definition().is_some_and(|definition| definition.revision.is_some())
+        } else {
+            self.has_user_chosen_name()
+        };
         self.brakes.stop_rule = rule;
         // A node whose result the command fetches counts as its own. Otherwise its success would make room
         // for a new failure.

@@ -1,5 +1,7 @@
 //! A rollout follows its work, and stops by itself if most nodes fail.
 
+use std::fs;
+
 use serde_json::{Value, json};
 
 use super::{Site, Us, assert_ends, assert_refused};
@@ -62,6 +64,8 @@ async fn printed_options_continue_a_stopped_rollout_without_repeating_a_node() {
 
             let stopped = site.run_with_options(&line).await;
             assert_eq!((stopped.code(), started()), (2, 3), "{stopped:#?}");
+            let again = format!("{line} {}", continuation(&stopped).replace("--stop-at 100%", ""));
+            assert_eq!((site.run_with_options(&again).await.code(), started()), (2, 3), "{again}");
             let rest = site.run_with_options(&format!("{line} {}", continuation(&stopped))).await;
 
             assert_eq!((started(), runs(NODES).iter().max()), (all, Some(&1)), "{rest:#?}");
@@ -78,6 +82,20 @@ async fn rerun_counts_the_failures_and_successes_of_earlier_runs() {
             site.run_with_options(&format!("{RUN} --batch 1 --job x --limit {limit}")).await;
         assert_eq!(started(), expected, "{ended:#?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn failures_that_an_older_release_has_stored_do_not_stop_its_job() {
+    let site = Site::broken_on("abcd").await;
+    let line = format!("{RUN} --wait --batch 1 --job old");
+    site.run_with_options(&format!("{line} --limit 4 --stop-at 100%")).await;
+    let file = site.file_of("old").await;
+    let stored = fs::read_to_string(&file).unwrap();
+    fs::write(file, stored.replace(r#","revision":"0.11.0""#, "")).unwrap();
+
+    let ended = site.run_with_options(&line).await;
+
+    assert_eq!((ended.code(), runs(NODES)), (2, [1; 8]), "{ended:#?}");
 }
 
 #[tokio::test(start_paused = true)]
