@@ -72,6 +72,13 @@ impl Case {
         format!("req {} {input} {options}", self.action)
     }
 
+    /// Returns the keys of a step or an undo.
+    fn keys(&self) -> String {
+        let input =
+            self.input.map_or_else(String::new, |name| format!(", inputs: {{{name}: shop}}"));
+        format!("action: {}{input}", self.action.replace(' ', "."))
+    }
+
     #[track_caller]
     fn assert_verdict(&self, way: &str, ended: &Ended) {
         let code = if self.has_failed { 2 } else { 0 };
@@ -133,6 +140,42 @@ async fn pipe_passes_on_only_the_nodes_that_have_succeeded() {
             let expected = if case.has_failed { "" } else { "a\nb\n" };
             assert_eq!(site.passed_on(&ended, file).await, expected, "{ended:#?}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn step_gives_a_reply_the_same_verdict() {
+    for case in cases() {
+        let site = case.site().await;
+        let line = site.playbook("{}", &format!("{{name: work, on: fleet, {}}}", case.keys()));
+
+        let ended = site.run(&line, &[]).await;
+
+        case.assert_verdict("step", &ended);
+        assert_eq!(runs(NODES), [1, 1]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn undo_gives_a_reply_the_same_verdict() {
+    for case in cases() {
+        let site = case.site().await;
+        // Such an undo is not followed by default, because it may start a daemon.
+        let follow = if case.action == "shell start" { ", follow: true" } else { "" };
+        let ping = "on: fleet, action: rpcutil.ping";
+        let first = format!("{{name: first, {ping}, undo: {{{}{follow}}}}}", case.keys());
+        let failing = format!("{{name: failing, {ping}, expect: [pong = never]}}");
+        let line = site.playbook("{}", &format!("{first}, {failing}"));
+
+        let ended = site.run(&format!("{line} -j"), &[]).await;
+
+        let is_left = ended.json()["left"] != json!([]);
+        assert_eq!(
+            (is_left, runs(NODES)),
+            (case.has_failed, [1, 1]),
+            "{}: {ended:#?}",
+            case.action
+        );
     }
 }
 
