@@ -217,7 +217,8 @@ async fn hundred_nodes_of_which_three_stop_and_one_reboots_each_run_once() {
     }
     fleet.until_found(100).await;
     let second = fleet.begin(LINE).await;
-    assert_eq!(second.code, Some(0), "{second:#?}");
+    // This Puppet writes no report, so its runs are unconfirmed.
+    assert!(second.code == Some(1) && second.err.contains("was finished"), "{second:#?}");
     let mut starts: Vec<_> =
         fleet.events().into_iter().filter(|it| it.starts_with("start")).collect();
     assert_eq!(starts.len(), 100);

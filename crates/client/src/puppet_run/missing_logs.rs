@@ -1,5 +1,7 @@
 //! The warning about runs that only look successful, because their logs are missing.
 
+use std::collections::BTreeSet;
+
 use crate::text::{cut, message_line, some_nodes};
 
 /// The reason for a missing log if a node has not replied to the request for it.
@@ -16,7 +18,7 @@ pub(crate) fn missing_logs_warning(nodes: &[(&str, Option<&str>)]) -> Option<Str
     if nodes.is_empty() {
         return None;
     }
-    let names = some_nodes(nodes.iter().map(|(node, _)| *node), NAMED);
+    let names = some_nodes(nodes.iter().map(|(node, _)| *node).collect::<BTreeSet<_>>(), NAMED);
     let example = nodes.iter().find_map(|(node, error)| Some((node, (*error)?)));
     let cause = example.map_or_else(String::new, |(node, error)| {
         format!(" On {node}: {}.", cut(&message_line(error), ERROR_CHARACTERS_MAX))

@@ -120,6 +120,7 @@ impl ReqArgs {
                     break;
                 }
             };
+            results.stats.request_time += logs.stats.request_time;
             let silent = logs.stats.no_responses.iter();
             errors.extend(silent.map(|node| (node.clone(), LOG_LOST.to_owned())));
             for (mut log, origin) in logs.replies.into_iter().zip(logs.origins) {
