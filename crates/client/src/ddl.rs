@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 pub use antiphon_ddl::{
     Action, AgentDdl, Aggregate, DdlError, Display, Input, InputError, Metadata, Output,
 };
+pub(crate) use antiphon_playbook::changes_nothing;
 use antiphon_playbook::suggestion;
 use antiphon_text::read_sound_text;
 use serde_json::Value;
@@ -31,27 +32,6 @@ const FIXED: [&str; 2] = ["choria_util", "rpcutil"];
 /// The agents whose DDL is built into Choria's client, but not into this one.
 const BUILT_INTO_CHORIA: [&str; 5] =
     ["aaa_signer", "choria_provision", "choria_registry", "executor", "scout"];
-
-/// The built-in actions that change nothing, by agent. No action of `rpcutil` changes anything either.
-const READING: [(&str, &[&str]); 6] = [
-    ("bolt_tasks", &["task_status"]),
-    ("choria_util", &["info", "machine_state", "machine_states"]),
-    (
-        "package",
-        &[
-            "apt_checkupdates",
-            "checkupdates",
-            "count",
-            "md5",
-            "search",
-            "status",
-            "yum_checkupdates",
-        ],
-    ),
-    ("puppet", &["last_run_summary", "status"]),
-    ("service", &["status"]),
-    ("shell", &["list", "status", "statuses"]),
-];
 
 /// The outputs of built-in actions that are versions, by agent.
 const VERSIONS: [(&str, &[&str]); 3] = [
@@ -131,12 +111,6 @@ pub(crate) fn load(agent: &str, folders: &[PathBuf]) -> Result<Loaded, DdlError>
         Err(damage) => loaded.damage = Some(damage),
     }
     Ok(loaded)
-}
-
-/// Returns true for the built-in actions that a node can run twice without harm.
-pub(crate) fn changes_nothing(agent: &str, action: &str) -> bool {
-    agent == "rpcutil"
-        || READING.iter().any(|(known, actions)| *known == agent && actions.contains(&action))
 }
 
 /// Returns true if an output of a built-in agent is known to be a version.

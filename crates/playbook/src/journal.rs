@@ -4,7 +4,7 @@
 //! The driver writes [`Record::Event`] before it passes the event to the run. It writes
 //! [`Record::Asked`] and syncs it to disk before it sends the request.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -78,6 +78,9 @@ pub struct Replayed {
     /// All actions that the run returned, with their times. The latest ones may not have been
     /// executed.
     pub actions: Vec<(Duration, Action)>,
+    /// The reasons of the answers that have failed their step, by request and node. The status does not show
+    /// that, because of `expect`.
+    pub failures: BTreeMap<(AskId, Name), String>,
 }
 
 impl Replayed {
@@ -126,11 +129,18 @@ pub fn replay(
     let (at, published, actions) = &mut replayed;
     // The latest request that the run has returned.
     let mut ordered: Vec<Asked> = Vec::new();
+    let mut failures = BTreeMap::new();
     for record in records {
         match record {
             Record::Event { at: when, event } => {
                 *at = *when;
-                for action in run.handle(event.clone(), *when) {
+                let event = run.with_verdict(event.clone());
+                if let Event::Answered { ask, node, answer } = &event
+                    && let Some(why) = answer.judged.as_ref().and_then(|it| it.failure.clone())
+                {
+                    failures.insert((*ask, node.clone()), why);
+                }
+                for action in run.handle(event, *when) {
                     if let Action::Ask(asked) = &action {
                         ordered = vec![asked.clone()];
                         *published = false;
@@ -161,7 +171,7 @@ pub fn replay(
         }
     }
     let (at, published, actions) = replayed;
-    Ok(Replayed { run, at, published, actions })
+    Ok(Replayed { run, at, published, actions, failures })
 }
 
 /// Serialization of times as seconds with three decimals, which are easy to read. Runs use whole

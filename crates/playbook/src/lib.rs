@@ -19,6 +19,7 @@ mod natural;
 mod playbook;
 mod problem;
 mod read;
+mod reading_actions;
 mod request;
 mod rules;
 mod run;
@@ -39,11 +40,12 @@ pub use playbook::{
     Wanted, Work,
 };
 pub use problem::{Problem, Problems, suggestion};
+pub use reading_actions::changes_nothing;
 pub use request::Request;
 pub use rules::{Revision, Rules};
 pub use run::{
-    Action, Answer, AskId, Asked, Decision, Event, HERE, Judged, Left, Midway, News, Outcome,
-    Purpose, Region, Run, Secrets, Setup, Verdict,
+    Action, Answer, AskId, Asked, Decision, Event, HERE, Judged, Left, Midway, News, NodeProgress,
+    Outcome, Purpose, Region, Run, Secrets, Setup, Verdict,
 };
 pub use simulate::{ANSWER, Reach, Simulated, Trial, Trouble};
 pub use template::{BATCH_NODES, BATCH_STARTED, Values, as_text};

@@ -226,6 +226,12 @@ pub enum Confirm {
 }
 
 impl Playbook {
+    /// Returns true if the playbook contains a rollout.
+    pub fn has_rollout(&self) -> bool {
+        let steps = self.all_steps();
+        steps.iter().any(|step| matches!(step.work, Work::Steps { rollout: Some(_), .. }))
+    }
+
     /// Parses a playbook for a new run.
     pub fn parse(text: &str) -> Result<Self, Problems> {
         Self::parse_by(text, Rules::default())

@@ -11,13 +11,17 @@
 mod asking;
 mod batch;
 mod board;
+mod canary;
+mod effects;
 mod event;
 mod list;
 mod midway;
+mod progress;
 mod requests;
 mod rolling;
 mod secrets;
 mod setup;
+mod stopping;
 mod unsafe_steps;
 
 use std::{
@@ -31,8 +35,10 @@ use serde_json::Value;
 use self::{
     asking::{Asking, State},
     board::Board,
+    effects::Effects,
     list::{List, Taken},
     rolling::Rolling,
+    stopping::BatchStop,
 };
 pub use self::{
     board::Region,
@@ -41,6 +47,7 @@ pub use self::{
         Verdict,
     },
     midway::Midway,
+    progress::NodeProgress,
     setup::{Secrets, Setup},
 };
 use crate::{AfterCrash, BATCH_STARTED, Mask, Name, Playbook, Request, Step, Values};
@@ -70,6 +77,13 @@ pub struct Run {
     touched: BTreeMap<Name, Name>,
     /// The nodes that had further steps when a failure or a stop request ended these.
     cut_short: BTreeSet<Name>,
+    effects: Effects,
+    /// The steps outside rollouts that are in effect, each with its nodes.
+    outer_steps: Vec<(String, Vec<Name>)>,
+    /// The nodes of the latest step that had any.
+    latest_nodes: BTreeSet<Name>,
+    /// The nodes whose check has failed.
+    unverified: BTreeSet<Name>,
     /// The nodes that may have executed steps before a crash, with these steps.
     unknown: BTreeMap<Name, Vec<String>>,
     /// True if a rollout has continued without counting a node on which Puppet is disabled.
@@ -79,10 +93,12 @@ pub struct Run {
     last_id: u64,
     /// The reason for a stop request.
     stopping: Option<String>,
+    batch_stop: Option<BatchStop>,
     /// The first error.
     error: Option<String>,
     /// The steps that were not undone, with the reason.
     left: Vec<(Taken, String)>,
+    /// True if the run has asked nodes, so that it would be their silence that has ended it.
     asked_nodes: bool,
     heard_nodes: bool,
     board: Board,
@@ -134,11 +150,16 @@ impl Run {
             missed: BTreeSet::new(),
             touched: BTreeMap::new(),
             cut_short: BTreeSet::new(),
+            effects: Effects::default(),
+            outer_steps: Vec::new(),
+            latest_nodes: BTreeSet::new(),
+            unverified: BTreeSet::new(),
             unknown: BTreeMap::new(),
             has_passed_over_disabled_nodes: false,
             skips_unsafe_requests: false,
             last_id: 0,
             stopping: None,
+            batch_stop: None,
             error: None,
             left: Vec::new(),
             asked_nodes: false,
@@ -155,13 +176,20 @@ impl Run {
         let mut out = Vec::new();
         // A stop request does not end the wait for answers. The user may stop an interrupted run
         // long after its last request, and the nodes are not silent for that reason.
-        let is_stop = matches!(event, Event::Stop { .. });
+        let is_stop = matches!(event, Event::Stop { .. } | Event::StopAfterBatch);
         match event {
             Event::Started => self.on_started(),
             Event::Answered { ask, node, answer } => self.on_answer(ask, &node, &answer),
             Event::Confirmed { ask, go_on } => self.on_confirmed(ask, go_on),
             Event::Stop { reason } => self.on_stop(reason),
+            Event::StopAfterBatch => self.on_stop_after_batch(),
+            Event::Withheld { ask, node } => self.on_withheld(ask, &node),
             Event::Tick => {}
+            Event::ResumedToUndo { published, decision } => {
+                self.on_stop("stopped by antiphon playbook undo".to_owned());
+                self.withhold_unsent_request(published);
+                self.on_resumed(published, decision, &mut out);
+            }
             Event::Resumed { published, decision } => {
                 self.on_resumed(published, decision, &mut out);
             }
@@ -170,14 +198,18 @@ impl Run {
         if !is_stop {
             self.expire(&mut out);
         }
-        while self.active.is_none() && !matches!(self.phase, Phase::Before | Phase::Done) {
+        loop {
+            self.pause_between_batches();
+            let is_idle = self.is_paused() || matches!(self.phase, Phase::Before | Phase::Done);
+            if is_idle || self.active.is_some() {
+                return out;
+            }
             match self.stack.pop() {
                 Some(Frame::List(list)) => self.in_list(list, &mut out),
                 Some(Frame::Rolling(rolling)) => self.in_rollout(rolling, &mut out),
                 None => self.next_phase(&mut out),
             }
         }
-        out
     }
 
     /// Returns the time at which the run next needs [`Event::Tick`].
@@ -197,6 +229,17 @@ impl Run {
             }
             Some(Active::Pause { .. } | Active::Confirm { .. }) | None => None,
         }
+    }
+
+    /// Returns the nodes whose answers to a request the run is waiting for.
+    pub fn unanswered(&self, ask: AskId) -> Vec<Name> {
+        let asking = self.asking().filter(|_| self.open_ask() == Some(ask));
+        asking.map(|asking| asking.asked().nodes).unwrap_or_default()
+    }
+
+    /// Returns true if the current request is repeated for nodes that do not answer.
+    pub fn retries_silent_nodes(&self) -> bool {
+        self.asking().is_some_and(|asking| asking.step.retry.silent)
     }
 
     /// Returns true if the run has ended.
@@ -291,33 +334,18 @@ impl Run {
         }
     }
 
-    /// Handles a stop request. The current request may still receive answers. Pauses and questions
-    /// end at once.
-    fn on_stop(&mut self, reason: String) {
-        if self.is_done() || self.stopping.is_some() {
-            return;
-        }
-        self.stopping = Some(reason);
-        match &mut self.active {
-            Some(Active::Pause { .. } | Active::Confirm { .. }) => self.active = None,
-            Some(Active::Asking(asking)) => asking.stop_retrying(self.now),
-            None => {}
-        }
-    }
-
     fn on_resumed(&mut self, published: bool, decision: Option<Decision>, out: &mut Vec<Action>) {
         // The run may have been stopped and interrupted before it started.
         self.on_started();
         self.drop_unsafe_request(out);
-        let is_stopped = self.is_stopped().is_some();
+        self.batch_stop = None;
+        let is_cancelled = self.is_request_cancelled();
+        if self.spares_stopped_nodes() {
+            self.withhold_unsent_request(published);
+        }
         match &mut self.active {
-            Some(Active::Asking(asking)) if is_stopped && asking.purpose == Purpose::Do => {
-                if published {
-                    asking.skip()
-                } else {
-                    asking.forget()
-                }
-            }
+            Some(Active::Asking(asking)) if is_cancelled && published => asking.skip(),
+            Some(Active::Asking(asking)) if is_cancelled => asking.forget(),
             Some(Active::Asking(asking)) => match asking.after_crash(published, decision) {
                 _ if !asking.is_open() => {}
                 AfterCrash::Again => out.push(asking.send_again(self.now, published)),
@@ -377,12 +405,6 @@ impl Run {
             }
         };
         self.stack.push(Frame::List(List::new(hook.clone())));
-    }
-
-    /// Returns the reason for a stop request, if it ends the current phase. Hooks and undo requests
-    /// run even after a stop.
-    fn is_stopped(&self) -> Option<String> {
-        self.stopping.clone().filter(|_| self.phase == Phase::Main)
     }
 
     /// Returns the nodes that are still in the run.

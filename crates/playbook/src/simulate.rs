@@ -101,7 +101,7 @@ impl Trial {
         let mut run = Run::new(self.playbook.clone(), self.setup.clone());
         let (mut records, mut news, mut reached) = (Vec::new(), Vec::new(), BTreeSet::new());
         // The names of the steps in a rollout start with the name of the rollout.
-        let mut rollout = if has_rollout(&self.playbook) { None } else { Some(String::new()) };
+        let mut rollout = if self.playbook.has_rollout() { None } else { Some(String::new()) };
         let mut agenda = Agenda { crashes: trouble.crashes.clone(), ..Agenda::default() };
         agenda.plan(Duration::ZERO, Event::Started);
         let mut now = Duration::ZERO;
@@ -225,12 +225,6 @@ fn arrival(reach: Option<&Reach>, now: Duration, is_task: bool) -> Option<Durati
     // The answer is lost. For a task, the client asks for the result again.
     let (back, _) = reach.range(at..).find(|(_, takes)| takes.is_some())?;
     (is_task && back.saturating_sub(at) < TASK_PATIENCE).then_some(*back)
-}
-
-/// Returns true if the playbook contains a rollout.
-fn has_rollout(playbook: &Playbook) -> bool {
-    let steps = playbook.all_steps();
-    steps.iter().any(|step| matches!(step.work, Work::Steps { rollout: Some(_), .. }))
 }
 
 /// Returns true if the path of a step ends with this name.

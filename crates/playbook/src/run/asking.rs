@@ -47,6 +47,10 @@ pub(super) struct Asking {
     pub(super) missed: BTreeSet<Name>,
     /// The nodes that may have executed the request before a crash, and are not asked again.
     pub(super) unknown: Vec<Name>,
+    /// The nodes that did not get the request, because the run was stopped.
+    pub(super) withheld: BTreeSet<Name>,
+    /// The nodes that have got it without success, and whose further attempts the stop has cancelled.
+    pub(super) not_retried: BTreeSet<Name>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,6 +96,8 @@ impl Asking {
             disabled: BTreeSet::new(),
             missed: BTreeSet::new(),
             unknown: Vec::new(),
+            withheld: BTreeSet::new(),
+            not_retried: BTreeSet::new(),
         }
     }
 
@@ -139,7 +145,22 @@ impl Asking {
 
     /// Returns the nodes that share the result of an operation on this host.
     pub(super) fn on_behalf_of(&self) -> &[Name] {
-        if self.request.is_for_nodes() { &[] } else { &self.batch.nodes }
+        if self.is_local() { &self.batch.nodes } else { &[] }
+    }
+
+    pub(super) fn is_local(&self) -> bool {
+        !self.request.is_for_nodes()
+    }
+
+    /// Returns those that a concluded request has reached: the nodes or the host that it has asked, and the
+    /// nodes whose names it has passed on. A node may appear twice.
+    pub(super) fn reached(&self) -> impl Iterator<Item = &Name> {
+        let asked = || {
+            self.good.iter().chain(self.bad.keys()).chain(&self.unknown).chain(&self.not_retried)
+        };
+        let was_sent = asked().next().is_some();
+        let is_left_out = |node: &Name| self.missed.contains(node) || self.withheld.contains(node);
+        asked().chain(self.batch.nodes.iter().filter(move |it| was_sent && !is_left_out(it)))
     }
 
     /// Returns the nodes whose result may still change.
@@ -197,6 +218,26 @@ impl Asking {
         self.missed.extend(self.open.take(node));
     }
 
+    /// Stops waiting for a node that a stop has kept from the current attempt.
+    pub(super) fn withhold(&mut self, node: &str) {
+        let Some(node) = self.open.take(node) else { return };
+        if self.is_retry() {
+            self.not_retried.insert(node);
+        } else if self.may_have_been_sent() {
+            self.unknown.push(node);
+        } else {
+            self.withheld.insert(node);
+        }
+    }
+
+    /// Drops the current attempt, because the last process has not sent it. An earlier one may have.
+    pub(super) fn withhold_all(&mut self) {
+        if !self.resumed {
+            self.open.clone().iter().for_each(|node| self.withhold(node));
+        }
+        self.skip();
+    }
+
     /// Stops waiting for a node whose task has no known result. It is retried only like a silent node,
     /// because the next attempt would run the task again.
     pub(super) fn give_up(&mut self, node: &str, why: &str) {
@@ -217,17 +258,13 @@ impl Asking {
             let failed = if self.step.retry.silent { &mut self.again } else { &mut self.bad };
             failed.extend(silent);
             if self.again.is_empty() || !may_retry || self.attempt >= self.step.retry.times {
-                self.bad.append(&mut self.again);
                 return Next::Done;
             }
             self.state = State::Pausing { until: now.saturating_add(self.step.retry.every) };
         }
 
         match self.state {
-            State::Pausing { .. } if !may_retry => {
-                self.bad.append(&mut self.again);
-                Next::Done
-            }
+            State::Pausing { .. } if !may_retry => Next::Done,
             State::Pausing { until } if until <= now => {
                 self.open = std::mem::take(&mut self.again).into_keys().collect();
                 self.disabled.clear();
@@ -238,6 +275,18 @@ impl Asking {
             }
             State::Pausing { .. } | State::Sent { .. } | State::Doubt => Next::Open,
         }
+    }
+
+    /// Spares the nodes that would have got another attempt, after [`Next::Done`].
+    pub(super) fn spare_retried_nodes(&mut self) {
+        if self.attempt < self.step.retry.times {
+            self.not_retried.extend(std::mem::take(&mut self.again).into_keys());
+        }
+    }
+
+    /// Lets the nodes fail whose last attempt has failed, after [`Next::Done`].
+    pub(super) fn fail_remaining_nodes(&mut self) {
+        self.bad.append(&mut self.again);
     }
 
     /// Ends the pause before the next attempt, because that attempt is cancelled.
@@ -288,7 +337,7 @@ impl Asking {
         self.state = State::Sent { deadline: Duration::ZERO };
     }
 
-    /// Drops the request, because it was never sent.
+    /// Drops a request that was never sent, as releases up to 0.10.0 did: without a trace of its nodes.
     pub(super) fn forget(&mut self) {
         self.open.clear();
         self.state = State::Sent { deadline: Duration::ZERO };

@@ -59,6 +59,7 @@ impl Run {
         let refused: BTreeMap<_, _> = nodes.iter().filter_map(refusal).collect();
         nodes.retain(|node| !refused.contains_key(node));
         if !refused.is_empty() && !self.refuse(refused, path, out) {
+            self.cut_short.extend(nodes);
             return None;
         }
         if nodes.is_empty() {

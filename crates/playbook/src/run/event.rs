@@ -46,6 +46,15 @@ pub enum Event {
         /// The reason.
         reason: String,
     },
+    /// The run must pause when the current batch has finished its steps and their undos.
+    StopAfterBatch,
+    /// The driver has not sent a request to a node, because the run has cancelled it.
+    Withheld {
+        /// The request.
+        ask: AskId,
+        /// The name of the node.
+        node: Name,
+    },
     /// Time has passed.
     Tick,
     /// The run is resumed after a crash. The events before this one come from its journal.
@@ -54,6 +63,14 @@ pub enum Event {
         published: bool,
         /// The user's decision about nodes that may have executed the last request. It is used if
         /// the step's `after_crash` is `ask`.
+        decision: Option<Decision>,
+    },
+    /// The run is resumed only to be stopped. This is one event, because a stop may begin an undo, which a
+    /// separate [`Event::Resumed`] would take for a request from before the crash.
+    ResumedToUndo {
+        /// True if the last request may have been sent.
+        published: bool,
+        /// The user's decision about nodes that may have executed an undo.
         decision: Option<Decision>,
     },
     /// The steps that were not undone when the run ended must be undone now.

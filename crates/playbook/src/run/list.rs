@@ -10,7 +10,7 @@ use crate::{Condition, Name, Steps, Work};
 pub(super) struct List {
     steps: Steps,
     /// The names of the enclosing steps.
-    around: String,
+    pub(super) around: String,
     /// The nodes of steps without a node set of their own.
     pub(super) nodes: Vec<Name>,
     /// True if these nodes are a batch of a rollout.
@@ -20,7 +20,7 @@ pub(super) struct List {
     next: usize,
     /// The completed steps that must be undone, with their nodes.
     pub(super) done: Vec<Taken>,
-    failure: Option<String>,
+    pub(super) failure: Option<String>,
 }
 
 /// A step, with the nodes to ask or to undo.
@@ -88,6 +88,9 @@ impl Run {
             }
             (None, _) => {}
         }
+        if list.failure.is_some() {
+            self.cut_short.extend(self.waiting_in(&list, self.is_in_rollout()));
+        }
         if let Some(mut taken) = list.done.pop() {
             let outermost = self.stack.is_empty();
             self.stack.push(Frame::List(list));
@@ -104,9 +107,7 @@ impl Run {
             }
             return;
         }
-        if list.failure.is_some() {
-            self.cut_short.extend(self.waiting_in(&list, self.is_in_rollout()));
-        }
+        self.note_end_of(&list);
         match self.stack.last_mut() {
             Some(Frame::List(around)) => around.fail(list.failure),
             Some(Frame::Rolling(rolling)) => {
@@ -129,10 +130,10 @@ impl Run {
         };
         let all = step.on.as_ref().map_or(&*list.nodes, |set| self.setup.fleet.set(set)).to_vec();
         let outermost = self.stack.is_empty();
-        let mut open =
-            step.when.iter().filter(|when| !self.setup.decided.contains_key(&when.to_string()));
-        if let Some(error) = open.find_map(|when| when.valid(&self.values).err()) {
+        if let Some(error) = step.when.iter().find_map(|when| self.invalid(when)) {
             list.failure = Some(format!("{path}: {}", self.mask.text(&error)));
+            // The step has not begun, so its nodes still lack it.
+            list.next -= 1;
             return self.stack.push(Frame::List(list));
         }
         let is_batch = list.is_batch && step.on.is_none();
@@ -180,6 +181,12 @@ impl Run {
         if let Some(Frame::List(list)) = self.stack.last_mut() {
             list.fail(failure);
         }
+    }
+
+    /// Returns the reason why a condition on inputs cannot be evaluated. It may contain secrets.
+    pub(super) fn invalid(&self, when: &Condition) -> Option<String> {
+        let is_decided = self.setup.decided.contains_key(&when.to_string());
+        when.valid(&self.values).err().filter(|_| !is_decided)
     }
 
     /// Returns the reason why a condition on inputs is not met. It contains no secrets.

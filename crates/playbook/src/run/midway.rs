@@ -10,31 +10,72 @@ use super::{
     asking::Asking,
     event::{NAMED_MAX, names_or_number},
     list::List,
+    progress::has_effect,
 };
-use crate::{Name, Work};
+use crate::{Condition, Name, Work};
 
-/// The nodes that have got some of their steps, but have not passed all.
+/// The nodes that keep the changes of some of their steps, but have not passed all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Midway {
     /// The nodes that have not failed, by the last step that they got.
     pub healthy: BTreeMap<Name, Vec<Name>>,
     /// The nodes that have failed.
     pub failed: Vec<Name>,
+    /// Those of the healthy nodes that have not passed their last step, because a stop has cancelled its further
+    /// attempts. Left out if there are none.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    #[schemars(extend("$comment" = "since 0.11.0"))]
+    pub not_retried: BTreeSet<Name>,
+    /// Further nodes that have not failed, and on which an undo has ended their steps early, by the last step
+    /// whose changes they keep. Left out if there are none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("$comment" = "since 0.11.0"))]
+    pub undone: BTreeMap<Name, Vec<Name>>,
 }
 
 impl Midway {
     /// Returns true if there are no such nodes.
     pub fn is_empty(&self) -> bool {
-        self.healthy.is_empty() && self.failed.is_empty()
+        self.healthy.is_empty() && self.failed.is_empty() && self.undone.is_empty()
     }
 }
 
 impl Run {
     /// Returns the nodes that would be left in the middle of their steps if the run ended now.
     pub fn midway(&self) -> Midway {
+        let is_stranded =
+            |node: &&Name| self.effects.of(node).is_some_and(|it| it.has_uncovered_step());
+        let failed = self.failed.keys().filter(is_stranded).cloned().collect();
+        let mut midway = Midway { failed, ..Midway::default() };
+        let current = self.current_step();
+        let at_work: BTreeSet<_> = current.iter().flat_map(|asking| asking.concerned()).collect();
+        for node in self.alive(&Vec::from_iter(self.unfinished())) {
+            let effects = self.effects.of(&node);
+            let is_stranded = is_stranded(&&node);
+            if let Some(asking) = current.filter(|_| at_work.contains(&node))
+                && (is_stranded || has_effect(asking))
+            {
+                midway.healthy.entry(asking.path.as_str().into()).or_default().push(node);
+            } else if let Some(effects) = effects.filter(|_| is_stranded) {
+                midway.not_retried.extend(effects.was_retrying.then(|| node.clone()));
+                midway.healthy.entry(effects.last_step.clone()).or_default().push(node);
+            } else if let Some(step) = effects.and_then(|effects| effects.last_kept()) {
+                midway.undone.entry(step.clone()).or_default().push(node);
+            }
+        }
+        midway
+    }
+
+    /// Returns the steps outside rollouts that have changed something and were not undone, each with its nodes.
+    pub fn outer_steps_in_effect(&self) -> &[(String, Vec<Name>)] {
+        &self.outer_steps
+    }
+
+    /// Returns the nodes that have further steps, or had them when the run ended.
+    pub(super) fn unfinished(&self) -> BTreeSet<Name> {
         let mut unfinished = self.cut_short.clone();
         let mut is_in_rollout = false;
-        for frame in &self.stack {
+        for frame in self.stack.iter().filter(|_| self.phase == Phase::Main) {
             match frame {
                 Frame::List(list) => unfinished.extend(self.waiting_in(list, is_in_rollout)),
                 Frame::Rolling(rolling) => {
@@ -43,20 +84,15 @@ impl Run {
                 }
             }
         }
-        let last_step = |node: Name| self.touched.get(&node).map(|step| (node, step.clone()));
-        let mut steps: BTreeMap<_, _> = unfinished.into_iter().filter_map(last_step).collect();
-        if let Some(asking) = self.asking().filter(|asking| asking.purpose == Purpose::Do) {
-            let step = Name::from(asking.path.as_str());
-            steps.extend(asking.concerned().map(|node| (node.clone(), step.clone())));
-        }
-        let failed = self.failed.keys().filter(|node| self.touched.contains_key(*node));
-        let mut midway = Midway { failed: failed.cloned().collect(), ..Midway::default() };
-        for (node, step) in steps {
-            if &*node != HERE && !self.failed.contains_key(&node) && !self.missed.contains(&node) {
-                midway.healthy.entry(step).or_default().push(node);
-            }
-        }
-        midway
+        unfinished
+            .extend(self.current_step().iter().flat_map(|asking| asking.concerned()).cloned());
+        unfinished.remove(HERE);
+        unfinished
+    }
+
+    /// Returns the current request, unless it is an undo, or belongs to a hook or a check.
+    fn current_step(&self) -> Option<&Asking> {
+        self.asking().filter(|asking| asking.purpose == Purpose::Do && self.is_in_own_steps())
     }
 
     /// Returns the steps whose undo has not completed yet, in the order of these undos, each with its nodes.
@@ -103,16 +139,18 @@ impl Run {
     pub(super) fn waiting_in(&self, list: &List, is_in_rollout: bool) -> BTreeSet<Name> {
         let mut nodes = BTreeSet::new();
         let inputs = self.setup.for_conditions(&self.playbook);
-        let is_due =
-            |step: &SharedStep| step.when.iter().all(|it| self.unmet(it, &inputs).is_none());
-        if list.is_batch {
-            // Any step of a rollout serves its batch, even one that runs on this host or a load balancer.
-            let is_work = |step: &SharedStep| !matches!(step.work, Work::Wait(_));
-            if list.remaining().iter().any(|step| is_due(step) && is_work(step)) {
-                nodes.extend(list.nodes.iter().cloned());
-            }
-        } else if !is_in_rollout && self.phase == Phase::Main {
+        let may_be_met =
+            |when: &Condition| self.unmet(when, &inputs).is_none() || self.invalid(when).is_some();
+        let is_due = |step: &SharedStep| step.when.iter().all(may_be_met);
+        // Any step of a rollout serves its batch, even one that runs on this host or a load balancer.
+        let is_work = |step: &SharedStep| !matches!(step.work, Work::Wait(_));
+        if self.phase != Phase::Main {
+            return nodes;
+        } else if !is_in_rollout {
             self.add_nodes_of(list.remaining(), &list.nodes, &is_due, &mut nodes);
+        } else if list.remaining().iter().any(|step| is_due(step) && is_work(step)) {
+            let around = self.current_batch().map_or(&[][..], |batch| &batch.nodes);
+            nodes.extend(if list.is_batch { &list.nodes } else { around }.iter().cloned());
         }
         nodes
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{
-    Action, Active, Answer, AskId, Asked, Frame, HERE, News, Purpose, Run,
+    Action, Active, Answer, AskId, Asked, Event, Frame, HERE, News, Purpose, Run,
     asking::{Asking, Next},
     list::Taken,
 };
@@ -69,6 +69,17 @@ impl Run {
         }
     }
 
+    /// Returns an event of the journal in which an awaited answer has its verdict.
+    pub(crate) fn with_verdict(&self, mut event: Event) -> Event {
+        if let Event::Answered { ask, node, answer } = &mut event
+            && let Some(asking) = self.asking().filter(|asking| asking.awaits(*ask, node))
+            && answer.judged.is_none()
+        {
+            answer.judged = Some(asking.judge(answer, &self.shown));
+        }
+        event
+    }
+
     pub(super) fn on_answer(&mut self, ask: AskId, node: &str, answer: &Answer) {
         let is_missed = answer.is_absent && self.may_miss(node);
         let Some(Active::Asking(asking)) = &mut self.active else { return };
@@ -112,8 +123,7 @@ impl Run {
 
     /// Updates the current request after an event.
     pub(super) fn progress(&mut self, mut asking: Asking, out: &mut Vec<Action>) {
-        // Undo requests are retried even after a stop request.
-        let may_retry = asking.purpose == Purpose::Undo || self.is_stopped().is_none();
+        let may_retry = !self.is_cancelled(&asking);
         let id = AskId(self.last_id + 1);
         match asking.advance(self.now, id, may_retry) {
             Next::Open => self.active = Some(Active::Asking(Box::new(asking))),
@@ -124,7 +134,14 @@ impl Run {
                 out.push(Action::Ask(asked));
                 self.active = Some(Active::Asking(Box::new(asking)));
             }
-            Next::Done => self.conclude(&asking, out),
+            Next::Done => {
+                if self.spares_stopped_nodes() {
+                    asking.spare_retried_nodes();
+                }
+                asking.fail_remaining_nodes();
+                self.conclude(&asking, out);
+                self.conclude_stopped_step(&asking, out);
+            }
         }
     }
 
@@ -138,6 +155,11 @@ impl Run {
             // The steps of other sets may depend on this one, as a deployment does on a migration.
             let is_needed = self.setup.fleet.sets.len() > 1 && !self.is_on_batch(asking);
             return self.fail_list(is_needed.then(|| format!("{path}: all its nodes are offline")));
+        }
+        if missed.len() + asking.withheld.len() == asking.total {
+            // No node had a chance to answer.
+            self.asked_nodes = false;
+            return;
         }
         out.push(Action::Tell(News::StepEnded {
             step: path.clone(),
@@ -155,8 +177,9 @@ impl Run {
         }
         match purpose {
             Purpose::Do => self.conclude_step(asking),
-            Purpose::Undo if bad.is_empty() => {}
+            Purpose::Undo if bad.is_empty() => self.note_undo(asking),
             Purpose::Undo => {
+                self.note_undo(asking);
                 let reason = failure(path, bad, asking.total);
                 self.left.push((asking.taken(bad.keys().cloned().collect()), reason));
                 // This host counts as one node, unless it has acted for some.
@@ -171,6 +194,7 @@ impl Run {
     fn conclude_step(&mut self, asking: &Asking) {
         let Asking { step, path, good, unchanged, bad, disabled, unknown, total, .. } = asking;
         self.touch_nodes(asking);
+        self.note_step(asking);
         let is_in_doubt = |node: &&Name| &***node != HERE && !unknown.is_empty();
         for node in unknown.iter().chain(asking.on_behalf_of()).filter(is_in_doubt) {
             self.unknown.entry(node.clone()).or_default().push(path.clone());
@@ -189,6 +213,9 @@ impl Run {
             }
             None => (bad.len() > step.allow_failed.of(*total)).then(|| failure(path, bad, *total)),
         };
+        if own && failure.is_some() {
+            self.note_failed_step(asking);
+        }
         let Some(Frame::List(list)) = self.stack.last_mut() else { return };
         let changed: Vec<_> = good.iter().filter(|it| !unchanged.contains(*it)).cloned().collect();
         if step.undo.is_some() && !changed.is_empty() {
@@ -200,11 +227,8 @@ impl Run {
     /// Notes the nodes that a step may have changed: those that it has asked, and those whose names it
     /// has passed to this host or to another node set.
     fn touch_nodes(&mut self, asking: &Asking) {
-        let asked = || asking.good.iter().chain(asking.bad.keys()).chain(&asking.unknown);
-        let was_sent = asked().next().is_some();
-        let named = asking.batch.nodes.iter().filter(|it| was_sent && !asking.missed.contains(*it));
         let step = Name::from(asking.path.as_str());
-        let nodes = asked().chain(named).filter(|node| &***node != HERE);
+        let nodes = asking.reached().filter(|node| &***node != HERE);
         self.touched.extend(nodes.map(|node| (node.clone(), step.clone())));
     }
 

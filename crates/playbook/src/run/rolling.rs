@@ -4,8 +4,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{
-    Action, Active, Frame, News, Run, SharedStep,
+    Action, Active, Frame, News, Phase, Run, SharedStep,
     batch::Batch,
+    canary::{Canary, canaries, lost_before},
     list::{List, Taken},
 };
 use crate::{Confirm, Fleet, Name, Rollout, Steps, Wave, Work, waves::remaining_waves};
@@ -17,6 +18,7 @@ pub(super) struct Rolling {
     steps: Steps,
     rollout: Box<Rollout>,
     waves: Vec<Wave>,
+    canaries: Vec<Canary>,
     /// The index of the current wave.
     wave: usize,
     next: Next,
@@ -63,6 +65,7 @@ impl Rolling {
             steps,
             rollout: Box::new(rollout.clone()),
             waves: remaining_waves(rollout, fleet, nodes),
+            canaries: Vec::new(),
             wave: 0,
             next: Next::Wave,
             batches: Vec::new(),
@@ -76,6 +79,35 @@ impl Rolling {
 
     pub(super) fn fail(&mut self, failure: String) {
         self.failure.get_or_insert(failure);
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.failure.is_some()
+    }
+
+    /// Returns the nodes of the region that is being checked, and of the wave's further regions.
+    pub(super) fn unchecked<'r>(&'r self, fleet: &'r Fleet) -> impl Iterator<Item = &'r Name> {
+        let passed = if let Next::Check(next) = self.next { next.saturating_sub(1) } else { 0 };
+        self.waves.get(self.wave).into_iter().flat_map(move |wave| {
+            let regions = wave.regions.get(passed..).unwrap_or_default();
+            wave.nodes.iter().filter(|it| fleet.region(it).is_some_and(|it| regions.contains(it)))
+        })
+    }
+
+    /// Returns an error message if the next wave must not begin, because a region before it was missed.
+    fn check_canaries(&self, missed: &BTreeSet<Name>) -> Option<String> {
+        let next = match self.next {
+            Next::Wave => self.wave,
+            // Neither a check nor a question makes sense for a region without changes.
+            Next::Settle => self.wave + 1,
+            Next::Pause(_) | Next::Batch(_) | Next::Check(_) | Next::Confirm => return None,
+        };
+        let place = self.waves.get(next)?.place();
+        let region = lost_before(next, &self.canaries, missed)?;
+        Some(format!(
+            "{}: all nodes of {region} were missed, so {place} was not changed; rerun the playbook when {region} is back, or add --allow-missing-regions {region}",
+            self.path
+        ))
     }
 
     /// Counts failed nodes of the current wave. Returns an error message if there are too many.
@@ -154,9 +186,16 @@ impl Run {
         if rolling.failure.is_none() {
             rolling.failure = self.is_stopped();
         }
+        if rolling.failure.is_none() {
+            rolling.failure = rolling.check_canaries(&self.missed);
+            // The nodes of the other regions might have answered.
+            self.asked_nodes &= rolling.failure.is_none();
+        }
         let over = rolling.wave >= rolling.waves.len();
         if over || rolling.failure.is_some() {
-            self.cut_short.extend(rolling.waiting().cloned());
+            if self.phase == Phase::Main {
+                self.cut_short.extend(rolling.waiting().cloned());
+            }
             return self.fail_list(rolling.failure);
         }
         match rolling.next {
@@ -217,7 +256,10 @@ impl Run {
         let waves = remaining_waves(rollout, fleet, &nodes);
         let gone = waves.iter().filter(|wave| self.alive(&wave.nodes).is_empty());
         out.extend(gone.map(|wave| skipped(&path, wave)));
-        let rolling = Rolling::new(&step, path, rollout, fleet, &self.alive(&nodes));
+        let mut rolling = Rolling::new(&step, path, rollout, fleet, &self.alive(&nodes));
+        if self.phase == Phase::Main {
+            rolling.canaries = canaries(rollout, &self.setup, &nodes, &rolling.waves);
+        }
         self.stack.push(Frame::Rolling(rolling));
     }
 

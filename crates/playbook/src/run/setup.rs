@@ -1,11 +1,14 @@
 //! The data with which a run starts.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::{Fleet, InputKind, Playbook, Rules, Values, template::names};
+use crate::{Fleet, InputKind, Name, Playbook, Rules, Values, template::names};
 
 /// The data that a run needs in addition to its playbook.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -24,6 +27,9 @@ pub struct Setup {
     /// replayed without the secrets if these are known.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub decided: BTreeMap<String, bool>,
+    /// The regions that a rollout must not pass if it names them, and has missed all their nodes.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub required_regions: BTreeSet<Name>,
     /// The rules by which the run began.
     #[serde(default = "Rules::unrecorded", skip_serializing_if = "Rules::is_unrecorded")]
     pub rules: Rules,

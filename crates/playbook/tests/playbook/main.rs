@@ -4,6 +4,7 @@
 
 mod absent;
 mod batch;
+mod canary;
 mod crash;
 mod examples;
 mod machine;
@@ -14,4 +15,6 @@ mod rules;
 mod scripts;
 mod secrets;
 mod simulated;
+mod stop_anywhere;
+mod stopping;
 mod world;
