@@ -27,6 +27,8 @@ pub(crate) const UNUSED_SUBJECT: &str = "antiphon.broadcast.service.unused";
 /// The longest wait for a lost broker between two steps. While the client collects replies, their
 /// deadline applies instead.
 const AWAY_MAX: Duration = Duration::from_secs(10);
+/// The reason for a message that is refused meanwhile.
+const CONNECTION_LOST: &str = "the connection is lost";
 
 /// A broker connection: the client's ends of the two channels to the broker adapter.
 #[derive(Debug)]
@@ -104,6 +106,17 @@ pub enum ConnectionError {
         /// The failure.
         reason: String,
     },
+}
+
+impl ConnectionError {
+    /// Returns true if the broker is away, so that the same operation may succeed later.
+    pub(crate) fn is_lost_broker(&self) -> bool {
+        match self {
+            Self::Unreachable { .. } => true,
+            Self::Refused { reason, .. } => reason == CONNECTION_LOST,
+            Self::Denied { .. } | Self::Ended | Self::Rejected { .. } => false,
+        }
+    }
 }
 
 impl Connection {
@@ -224,6 +237,14 @@ impl Connection {
             let reason = ": the connection was lost and did not come back".to_owned();
             Err(ConnectionError::Unreachable { servers, timeout: AWAY_MAX, reason })
         })
+    }
+
+    /// Waits for a lost server like [`Self::flush`], and forgets the messages that were refused while it was
+    /// away. Each of those would otherwise end a later request.
+    pub(crate) async fn recover(&mut self) -> Result<(), ConnectionError> {
+        self.flush().await?;
+        self.backlog.retain(|(_, event)| !matches!(event, BrokerEvent::PublishRefused { .. }));
+        Ok(())
     }
 
     /// Sets the subjects of a message that the client can do without. Their denial is not an error.
@@ -395,7 +416,7 @@ fn denied(operation: Operation, subject: String) -> ConnectionError {
 
 fn refusal(reason: RefusedPublish) -> String {
     match reason {
-        RefusedPublish::Disconnected => "the connection is lost".to_owned(),
+        RefusedPublish::Disconnected => CONNECTION_LOST.to_owned(),
         RefusedPublish::TooLarge { max_payload } => {
             format!("the message exceeds the broker's limit of {max_payload} bytes")
         }

@@ -1,6 +1,7 @@
 //! `antiphon playbook`: changes nodes region by region, and stops when too many fail.
 
 mod begin;
+mod canaries;
 mod duplicates;
 mod error;
 mod existing_job;
@@ -54,7 +55,7 @@ pub enum PlaybookCommand {
     Resume(Box<ResumeArgs>),
     /// Undo the steps of a run, except those already undone
     Undo(Box<UndoArgs>),
-    /// Stop a run: wait for the current step, then undo the completed ones
+    /// Stop a run after the current step and undo the completed ones, or pause it after the current batch
     Stop(StopArgs),
     /// List your playbook runs on this host
     List(ListRunsArgs),

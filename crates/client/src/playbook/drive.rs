@@ -3,6 +3,8 @@
 
 mod error;
 mod followed_action;
+mod lost_broker;
+mod stop;
 mod task;
 mod watcher;
 
@@ -15,7 +17,7 @@ use antiphon_playbook::{
 };
 use antiphon_wire::{Agent, Filter};
 use serde_json::{Map, Value, json};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 pub use error::DriveError;
@@ -33,9 +35,6 @@ use crate::results::RpcReply;
 use crate::rollout::followed_work;
 use crate::tasks;
 
-/// The interval at which the driver checks for a stop request from another process.
-const STOP_LOOK: Duration = Duration::from_millis(500);
-
 /// A run that this process executes.
 pub struct Driver {
     run: Run,
@@ -48,7 +47,8 @@ pub struct Driver {
     clock: (Duration, Instant),
     /// Cancelled when the user stops the run.
     stop: CancellationToken,
-    is_stopping: bool,
+    /// True from the loss of the broker until it is back.
+    has_lost_broker: bool,
     /// True if the run has `--from-job`, and so may reverse that job.
     is_reversal: bool,
     /// The actions that the state machine has returned, and that have not begun.
@@ -91,7 +91,7 @@ impl Driver {
             tasks: None,
             clock: (at, Instant::now()),
             stop,
-            is_stopping: false,
+            has_lost_broker: false,
             actions: VecDeque::new(),
             earlier_starts: JournaledStarts::read(records),
         };
@@ -120,7 +120,7 @@ impl Driver {
     ) -> Result<Outcome, DriveError> {
         self.actions.clear();
         for event in first {
-            self.handle(event, watcher)?;
+            self.apply(event, watcher)?;
         }
         loop {
             match self.actions.pop_front() {
@@ -128,15 +128,21 @@ impl Driver {
                     self.journal.sync()?;
                     return Ok(outcome);
                 }
-                Some(Action::Ask(asked)) => self.ask(&asked, client, watcher).await?,
+                Some(Action::Ask(asked)) => self.attempt(&asked, client, watcher).await?,
                 Some(Action::Confirm { ask, question }) => {
                     self.confirm(ask, &question, watcher).await?;
                 }
                 Some(Action::Doubt { step, nodes }) => self.doubt(step, &nodes, watcher).await?,
                 Some(Action::Tell(news)) => watcher.tell(self.now(), &news),
+                None if self.run.is_paused() => {
+                    self.journal.sync()?;
+                    return Err(DriveError::Paused);
+                }
                 None => {
-                    let event = self.wait(watcher).await;
-                    self.handle(event, watcher)?;
+                    let deadline = sleep_until(self.next_deadline());
+                    if self.wait_unless_stopped(deadline, watcher).await?.is_some() {
+                        self.handle(Event::Tick, watcher)?;
+                    }
                 }
             }
         }
@@ -155,8 +161,14 @@ impl Driver {
         deadline(Instant::now(), left)
     }
 
-    /// Writes an event to the journal without secrets, then passes it to the state machine.
+    /// Handles an event. A request to stop comes first, because the event may begin a further step or batch.
     fn handle(&mut self, event: Event, watcher: &mut dyn Watcher) -> Result<(), DriveError> {
+        self.look_for_stop(watcher)?;
+        self.apply(event, watcher)
+    }
+
+    /// Writes an event to the journal without secrets, then passes it to the state machine.
+    fn apply(&mut self, event: Event, watcher: &mut dyn Watcher) -> Result<(), DriveError> {
         let at = self.now();
         let event = self.run.without_secrets(event);
         let seconds = since(0).as_secs();
@@ -170,24 +182,6 @@ impl Driver {
         Ok(())
     }
 
-    /// Waits for the next deadline of the state machine or for a stop request.
-    async fn wait(&mut self, watcher: &mut dyn Watcher) -> Event {
-        let until = self.next_deadline();
-        tokio::select! {
-            reason = stopped(&self.stop, &self.folder, self.is_stopping) => {
-                self.stop(reason, watcher)
-            }
-            () = sleep_until(until) => Event::Tick,
-        }
-    }
-
-    /// Reports a stop request to the user. After this, further stop requests are ignored.
-    fn stop(&mut self, reason: String, watcher: &mut dyn Watcher) -> Event {
-        self.is_stopping = true;
-        watcher.stop(&reason);
-        Event::Stop { reason }
-    }
-
     async fn ask(
         &mut self,
         asked: &Asked,
@@ -199,6 +193,9 @@ impl Driver {
         self.journal.sync()?;
         if let Some(activity) = self.run.activity() {
             watcher.begin_request(self.now(), &activity);
+        }
+        if asked.request.is_for_nodes() {
+            self.regain_broker(client).await?;
         }
         match asked.to_send() {
             Request::Action { agent, action, inputs, follow } => {
@@ -287,12 +284,8 @@ impl Driver {
         watcher: &mut dyn Watcher,
     ) -> Result<Option<Event>, DriveError> {
         let until = self.next_deadline();
-        let next = tokio::select! {
-            reason = stopped(&self.stop, &self.folder, self.is_stopping) => {
-                return Ok(Some(self.stop(reason, watcher)));
-            }
-            next = exchange.next(until) => next?,
-        };
+        let next = self.wait_unless_stopped(exchange.next(until), watcher).await?;
+        let Some(next) = next.transpose()? else { return Ok(None) };
         let transport = match next {
             Next::Answer { transport, .. } => transport,
             Next::Trouble(trouble) => {
@@ -322,16 +315,10 @@ impl Driver {
         let acting = local::act(asked.to_send(), &folder, asked.timeout);
         tokio::pin!(acting);
         loop {
-            let event = tokio::select! {
-                reason = stopped(&self.stop, &self.folder, self.is_stopping) => {
-                    self.stop(reason, watcher)
-                }
-                answer = &mut acting => {
-                    let event = Event::Answered { ask: asked.id, node: HERE.into(), answer };
-                    return self.handle(event, watcher);
-                }
-            };
-            self.handle(event, watcher)?;
+            if let Some(answer) = self.wait_unless_stopped(&mut acting, watcher).await? {
+                let event = Event::Answered { ask: asked.id, node: HERE.into(), answer };
+                return self.handle(event, watcher);
+            }
         }
     }
 }
@@ -343,28 +330,6 @@ pub struct Taken {
     pub is_new: bool,
     /// True if the last request may have been sent.
     pub published: bool,
-}
-
-/// Waits for a stop request by Ctrl-C or from another process. Never returns if the stop is already
-/// `known`.
-async fn stopped(stop: &CancellationToken, folder: &Folder, known: bool) -> String {
-    if known {
-        return std::future::pending().await;
-    }
-    loop {
-        if let Some(reason) = stop_reason(stop, folder) {
-            return reason;
-        }
-        tokio::select! {
-            () = stop.cancelled() => {}
-            () = sleep(STOP_LOOK) => {}
-        }
-    }
-}
-
-/// Returns the reason for a stop request, if there is one.
-fn stop_reason(stop: &CancellationToken, folder: &Folder) -> Option<String> {
-    folder.stop_reason().or_else(|| stop.is_cancelled().then(|| "stopped by Ctrl-C".to_owned()))
 }
 
 /// Returns the time since a moment, which is given in milliseconds since 1970.

@@ -13,7 +13,7 @@ use regex::Regex;
 use serde_json::Value;
 
 use super::describe::unfinished_nodes;
-use super::report::{Answered, Report, Requested};
+use super::report::{Answered, NodeGroup, Report, Requested};
 use crate::last_lines::LastLines;
 use crate::program::without_standard_output;
 use crate::puppet_run::{RESOURCES, RESOURCES_INCOMPLETE};
@@ -26,7 +26,6 @@ const NODES_MAX: usize = 500;
 
 /// Returns the report as an HTML page.
 pub fn page(report: &Report) -> String {
-    let midway = &report.midway;
     let state = report.state_word();
     let page = html! {
         (DOCTYPE)
@@ -50,20 +49,31 @@ pub fn page(report: &Report) -> String {
                 @if let Some(error) = &report.error { p.error { (without_quoted_output(error)) } }
                 @if !report.regions.is_empty() { (regions(report)) }
                 (problems(report))
-                @if !midway.healthy.is_empty() {
-                    h2 { "Not failed, but in the middle of their steps" }
+                (groups("Left in the middle of their steps", &report.midway_groups()))
+                (groups("Undone early", &report.undone_groups()))
+                @if !report.in_effect.is_empty() {
+                    h2 { "Still in effect while the run is paused" }
                     table {
-                        @for (step, nodes) in &midway.healthy {
-                            tr { td { (unfinished_nodes(nodes)) } td { "last step: " (step) } }
+                        @for kept in &report.in_effect {
+                            tr { td { (kept.step) } td { (unfinished_nodes(&kept.nodes)) } }
                         }
                     }
                 }
                 h2 { "Requests" }
-                @for request in &report.requests { (requested(request)) }
+                @for request in &report.requests { (requested(request, report)) }
             }
         }
     };
     page.into_string()
+}
+
+fn groups(heading: &str, groups: &[NodeGroup]) -> Markup {
+    html! {
+        @if !groups.is_empty() {
+            h2 { (heading) }
+            table { @for group in groups { tr { td { (group.label) } td { (group.nodes) } } } }
+        }
+    }
 }
 
 fn regions(report: &Report) -> Markup {
@@ -74,13 +84,14 @@ fn regions(report: &Report) -> Markup {
     html! {
         h2 { "Regions" }
         table {
-            tr { th { "region" } th { "nodes" } th { "reached" } th { "failed" } th {} }
+            tr { th { "region" } th.n { "nodes" } th.n { "reached" } th.n { "failed" } th {} }
             @for (region, nodes) in &report.regions {
                 @let reached = count(region, &|_| true);
-                @let failed = count(region, &|node| report.failed.contains_key(node));
+                @let good = count(region, &|node| !report.failed.contains_key(node));
+                @let failed = report.failed_by_region.get(region).copied().unwrap_or_default();
                 tr {
                     td { (region) } td.n { (nodes) } td.n { (reached) } td.n { (failed) }
-                    td { (bar(reached - failed, failed, *nodes)) }
+                    td { (bar(good, failed, *nodes)) }
                 }
             }
         }
@@ -117,6 +128,10 @@ fn problems(report: &Report) -> Markup {
                 @for (node, steps) in &report.unknown { tr { td { (node) } td { (steps.join(", ")) } } }
             }
         }
+        @if !report.unconfirmed.is_empty() {
+            h2 { "Unconfirmed Puppet run" }
+            table { @for node in &report.unconfirmed { tr { td { (node) } } } }
+        }
         @if !(report.missing_regions.is_empty() && report.away_regions.is_empty()) {
             h2 { "Regions not reached" }
             table { @for lost in report.missing_regions.iter().chain(&report.away_regions) { tr { td { (lost.region) } td { (lost.reason) } } } }
@@ -137,10 +152,10 @@ fn problems(report: &Report) -> Markup {
     }
 }
 
-fn requested(request: &Requested) -> Markup {
+fn requested(request: &Requested, report: &Report) -> Markup {
     let answers = request.nodes.values();
-    let good = answers.clone().filter(|answered| answered.status == Some(0)).count();
-    let bad = answers.filter(|answered| answered.status.is_some_and(|status| status != 0)).count();
+    let good = answers.clone().filter(|answered| answered.is_good()).count();
+    let bad = answers.filter(|answered| answered.failure.is_some()).count();
     let all = request.nodes.len();
     html! {
         details {
@@ -151,10 +166,10 @@ fn requested(request: &Requested) -> Markup {
                 @if request.attempt > 1 { ", attempt " (request.attempt) }
                 " " (bar(good, bad, all)) " " (good) " of " (all)
             }
-            p { code { (request.request) } }
+            p { code { (without_output_of_error(&request.request, report)) } }
             table {
                 @for (node, answered) in request.nodes.iter().take(NODES_MAX) {
-                    (answer(name(node), answered))
+                    (answer(name(node), answered, report))
                 }
                 @if all > NODES_MAX { tr { td colspan="4" { "and " (all - NODES_MAX) " more" } } }
             }
@@ -162,26 +177,33 @@ fn requested(request: &Requested) -> Markup {
     }
 }
 
-fn answer(node: &str, answered: &Answered) -> Markup {
+fn answer(node: &str, answered: &Answered, report: &Report) -> Markup {
     let region = answered.region.as_deref().unwrap_or_default();
-    let text = match (answered.status, answered.message.as_str()) {
-        (None, _) => "no answer".to_owned(),
-        (Some(0), "") if answered.data.is_null() => "good".to_owned(),
-        (Some(_), "") => without_output(&answered.data).to_string(),
-        (Some(status), message) => {
-            let lines = answered.last_lines(node);
-            // Without `follow`, the agent calls a failed command OK.
-            let is_hidden = status == 0 && !lines.lines().is_empty();
-            lines.stored_with(if is_hidden {
-                "the command failed"
-            } else {
-                without_standard_output(message)
-            })
+    let text = match (answered.status, &answered.failure, answered.message.as_str()) {
+        (None, ..) => "no answer".to_owned(),
+        (Some(_), Some(why), _) => {
+            answered.last_lines(node).stored_with(&without_quoted_output(why))
         }
+        (Some(_), None, "") if answered.data.is_null() => "good".to_owned(),
+        (Some(_), None, "") => without_output(&answered.data).to_string(),
+        (Some(_), None, message) => without_standard_output(message).to_owned(),
     };
-    let class = if answered.status == Some(0) { "good" } else { "bad" };
+    let text = without_output_of_error(&text, report);
+    let class = if answered.is_good() { "good" } else { "bad" };
     let at = answered.at_ms.map(took).unwrap_or_default();
     html! { tr class=(class) { td { (node) } td { (region) } td { (at) } td { (text) } } }
+}
+
+/// Returns a text without the output that a hook has got through `${error}`.
+fn without_output_of_error(text: &str, report: &Report) -> String {
+    let Some(error) = &report.error else { return text.to_owned() };
+    let shown = without_quoted_output(error);
+    // An input that is a list or a map is shown as JSON, which escapes the error once more.
+    let escaped = |text: &str| {
+        let json = Value::from(text).to_string();
+        json.get(1..json.len() - 1).unwrap_or_default().to_owned()
+    };
+    text.replace(error, &shown).replace(&escaped(error), &escaped(&shown))
 }
 
 /// Returns the data of an answer without what a command has printed, and without the titles of resources.

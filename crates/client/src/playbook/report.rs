@@ -1,17 +1,20 @@
 //! Creates the report of a run from its journal.
 
+mod left_behind;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use antiphon_playbook::journal::{JournalError, Record, replay};
 use antiphon_playbook::{
-    Action, Answer, AskId, Asked, Event, HERE, Left, Midway, Name, Playbook, Purpose, Revision,
-    Verdict,
+    Action, Answer, AskId, Asked, Event, HERE, Left, Midway, Name, NodeProgress, Playbook, Purpose,
+    Revision, Verdict,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
+pub(super) use self::left_behind::NodeGroup;
 use super::describe::told;
 use super::store::{Begun, Omitted};
 use crate::ddl::changes_nothing;
@@ -80,7 +83,7 @@ pub struct Report {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("$comment" = "since 0.6.0"))]
     pub job: Option<crate::JobSummary>,
-    /// The nodes that have got some of their steps, but have not passed all. Left out if there are none.
+    /// The nodes that keep the changes of some of their steps, but have not passed all. Left out if there are none.
     #[serde(skip_serializing_if = "Midway::is_empty")]
     #[schemars(extend("$comment" = "since 0.10.0"))]
     pub(crate) midway: Midway,
@@ -89,6 +92,23 @@ pub struct Report {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     #[schemars(extend("$comment" = "since 0.11.0"))]
     pub(crate) unconfirmed: BTreeSet<Name>,
+    /// True if playbook stop --after-batch has interrupted the run. Left out otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("$comment" = "since 0.11.0"))]
+    pub(crate) paused: bool,
+    /// The steps outside rollouts that stay in effect while the run is paused. Left out if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.11.0"))]
+    pub(crate) in_effect: Vec<StepInEffect>,
+    /// True if the run has got a request to stop.
+    #[serde(skip)]
+    pub(crate) was_stopped: bool,
+    /// The progress of each node that has got a step.
+    #[serde(skip)]
+    pub(crate) progress: BTreeMap<Name, NodeProgress>,
+    /// The number of failed nodes in each region that has any.
+    #[serde(skip)]
+    pub(crate) failed_by_region: BTreeMap<Name, usize>,
     /// Those of the skipped nodes that went offline during the run.
     #[serde(skip)]
     pub(crate) went_offline: BTreeSet<Name>,
@@ -108,6 +128,15 @@ pub enum State {
     Failed,
     /// No node answered.
     Nobody,
+}
+
+/// A step that was neither undone nor followed by the playbook's hooks.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub(crate) struct StepInEffect {
+    /// The step, with its outer steps.
+    pub(crate) step: String,
+    /// The nodes that it may have changed. An empty name is this machine.
+    pub(crate) nodes: Vec<Name>,
 }
 
 /// One request.
@@ -139,6 +168,10 @@ pub struct Answered {
     pub status: Option<u8>,
     /// The error, for people.
     pub message: String,
+    /// The reason why the answer has failed its step, which it may do with status 0. Left out if it has not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("$comment" = "since 0.11.0"))]
+    pub failure: Option<String>,
     /// The data of the answer: any JSON.
     pub data: Value,
 }
@@ -184,10 +217,11 @@ impl Report {
             (true, Verdict::Nobody) => State::Nobody,
         };
         let next = (!replayed.run.is_done()).then(|| replayed.run.position());
-        let mut regions: BTreeMap<Name, usize> = BTreeMap::new();
-        for region in begun.setup.fleet.regions.values() {
-            *regions.entry(region.clone()).or_default() += 1;
-        }
+        let fleet = &begun.setup.fleet;
+        let regions = count_each(fleet.regions.values());
+        let failed_by_region = count_each(outcome.failed.keys().filter_map(|it| fleet.region(it)));
+        let paused = replayed.run.is_paused();
+        let in_effect = replayed.run.outer_steps_in_effect().iter().filter(|_| paused).cloned();
         let events = replayed.actions.iter().filter_map(|(at, action)| match action {
             Action::Tell(news) => Some(Told { at_ms: millis(*at), text: told(news) }),
             Action::Ask(_) | Action::Confirm { .. } | Action::Doubt { .. } | Action::Done(_) => {
@@ -209,7 +243,7 @@ impl Report {
             error: outcome.error,
             next,
             regions,
-            requests: without(&went_offline, requests(begun, records)),
+            requests: without(&went_offline, requests(begun, records, &replayed.failures)),
             events: events.collect(),
             failed: outcome.failed,
             unknown: outcome.unknown,
@@ -220,6 +254,11 @@ impl Report {
             missed: by_region(&went_offline, begun),
             job: None,
             midway: replayed.run.midway(),
+            paused,
+            was_stopped: replayed.run.is_stopping(),
+            in_effect: in_effect.map(|(step, nodes)| StepInEffect { step, nodes }).collect(),
+            progress: replayed.run.node_progress(),
+            failed_by_region,
             unconfirmed,
             went_offline,
         })
@@ -280,20 +319,22 @@ impl Report {
     /// Returns the nodes that received the last request of an interrupted run and are not known to
     /// have answered.
     pub fn unanswered(&self) -> Vec<&Name> {
-        let last = self.requests.last().filter(|_| self.state == State::Interrupted);
+        let last =
+            self.requests.last().filter(|_| self.state == State::Interrupted && !self.paused);
         let nodes = last.iter().flat_map(|request| &request.nodes);
         nodes.filter(|(_, answered)| answered.at_ms.is_none()).map(|(node, _)| node).collect()
     }
 }
 
 impl Requested {
-    fn enter(&mut self, node: &Name, answer: &Answer, at: Duration) {
+    fn enter(&mut self, node: &Name, answer: &Answer, failure: Option<&String>, at: Duration) {
         let Some(answered) = self.nodes.get_mut(node) else { return };
         answered.data = answer.data.clone();
         let enter = |answered: &mut Answered| {
             answered.at_ms = (!answer.lacks_result).then(|| millis(at));
             answered.status = (!answer.lacks_result).then_some(answer.status);
             answered.message.clone_from(&answer.message);
+            answered.failure = failure.filter(|_| !answer.lacks_result).cloned();
         };
         if &**node == HERE { self.nodes.values_mut().for_each(enter) } else { enter(answered) }
     }
@@ -307,6 +348,11 @@ impl Requested {
 }
 
 impl Answered {
+    /// Returns true if the node has answered, and has passed the step.
+    pub(crate) fn is_good(&self) -> bool {
+        self.status.is_some() && self.failure.is_none()
+    }
+
     /// Returns the last lines of a failed command or Puppet run. The journal has masked their secrets.
     pub(crate) fn last_lines(&self, node: &str) -> LastLines {
         let output = |name: &str| self.data.get(name).unwrap_or(&Value::Null);
@@ -325,7 +371,17 @@ impl Answered {
     }
 }
 
-fn requests(begun: &Begun, records: &[Record]) -> Vec<Requested> {
+fn count_each<'n>(names: impl Iterator<Item = &'n Name>) -> BTreeMap<Name, usize> {
+    let mut counts = BTreeMap::new();
+    names.for_each(|name| *counts.entry(name.clone()).or_default() += 1);
+    counts
+}
+
+fn requests(
+    begun: &Begun,
+    records: &[Record],
+    failures: &BTreeMap<(AskId, Name), String>,
+) -> Vec<Requested> {
     let mut requests: Vec<Requested> = Vec::new();
     let mut numbers: BTreeMap<AskId, usize> = BTreeMap::new();
     let mut now = Duration::ZERO;
@@ -342,7 +398,13 @@ fn requests(begun: &Begun, records: &[Record]) -> Vec<Requested> {
                 now = *at;
                 let request = numbers.get(ask).and_then(|number| requests.get_mut(*number));
                 if let Some(request) = request {
-                    request.enter(node, answer, *at);
+                    request.enter(node, answer, failures.get(&(*ask, node.clone())), *at);
+                }
+            }
+            Record::Event { at, event: Event::Withheld { ask, node } } => {
+                now = *at;
+                if let Some(request) = numbers.get(ask).and_then(|it| requests.get_mut(*it)) {
+                    request.nodes.remove(node);
                 }
             }
             Record::Event { at, .. } => now = *at,

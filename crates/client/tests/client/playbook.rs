@@ -1,6 +1,8 @@
 //! Playbooks on scripted nodes: region by region, stopped at the error rate, and resumed after a
 //! crash.
 
+mod stop_anywhere;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -9,6 +9,7 @@ use antiphon_wire::Version;
 use clap::Args;
 use serde_json::{Map, Value};
 
+use super::canaries::required_regions;
 use super::existing_job::{ExistingJob, note_on_follow};
 use super::facts::add_facts;
 use super::finish::{self, Ended};
@@ -29,8 +30,8 @@ use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::{Access, Job, State as NodeState, now_ms};
 use crate::playbook::{
-    Begun, Driver, Event, Folder, Lock, Omitted, Playbook, Report, Secrets, Setup, State, Store,
-    StoreError, Way, Work, check, check_tasks, find_inputs, timeouts,
+    Begun, DriveError, Driver, Event, Folder, Lock, Omitted, Playbook, Report, Secrets, Setup,
+    State, Store, StoreError, Way, Work, check, check_tasks, find_inputs, timeouts,
 };
 use crate::request::new_request_id;
 use crate::tasks::Source;
@@ -215,7 +216,7 @@ impl RunPlaybookArgs {
             own_region: own_region(&self.connect, &prepared, environment)?,
             region_fact: self.region_fact.as_deref(),
         };
-        let is_idle = open.job.can_skip_search() || finish::has_failing_run(&open.job, environment);
+        let is_idle = open.job.can_skip_search() || finish::has_halted_run(&open.job, environment);
         let found = if is_idle {
             Found::default()
         } else {
@@ -235,6 +236,8 @@ impl RunPlaybookArgs {
             warn_of_missing_facts(&planned, session.console);
         }
         begun.setup.fleet.remove(&found.excluded);
+        begun.setup.required_regions =
+            required_regions(&found, job.progress(), &session.client.allow_missing_regions);
         let mut omitted = finish::omitted(&prepared.playbook, &found);
         if finish::is_repeatable(&prepared.playbook) {
             job::store(&mut job, session.client);
@@ -376,6 +379,11 @@ impl Running {
         screen.finish();
         let has_disabled_nodes = driver.run().has_passed_over_disabled_nodes();
         drop(driver);
+        if matches!(driven, Err(DriveError::Paused)) {
+            let report = report(&folder, &begun, &playbook)?;
+            super::show::print_summary(&report, screen.format(), session.console)?;
+            return Ok(Exit::Problem);
+        }
         let outcome = driven.map_err(failed)?;
         let mut report = report(&folder, &begun, &playbook)?;
         finish::add_results(&mut job, &playbook, &mut report, &folder.store(), session.console);

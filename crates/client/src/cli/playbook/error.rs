@@ -117,6 +117,7 @@ impl PlaybookError {
                     | DriveError::Journal(_)
                     | DriveError::Exchange(_)
                     | DriveError::Task(_)
+                    | DriveError::Paused
                     | DriveError::NobodyToAsk { .. } => {
                         format!("to continue: antiphon playbook resume {run}")
                     }

@@ -28,7 +28,7 @@ use crate::client::Client;
 use crate::console::Console;
 use crate::discovery::Wanted;
 use crate::environment::Environment;
-use crate::job::{Access, Acting, Inputs, Job, JobError, Selection, Work};
+use crate::job::{Access, Acting, Inputs, Job, JobError, Selection, State as NodeState, Work};
 use crate::one_line;
 use crate::outcome::{Offer, Run};
 use crate::playbook::{
@@ -171,11 +171,11 @@ pub(in crate::cli) fn holds_nodes(run: &str, environment: &Environment) -> bool 
     open_report(run, environment).is_some()
 }
 
-/// Returns true if a run of the job was interrupted after its failure, or after a request to stop. It has
-/// not held the job yet, because it has not ended.
-pub(super) fn has_failing_run(job: &Job, environment: &Environment) -> bool {
+/// Returns true if a run of the job is paused, or was interrupted after its failure or a request to stop. It has
+/// not held the job, because it has not ended.
+pub(super) fn has_halted_run(job: &Job, environment: &Environment) -> bool {
     let mut reports = job.progress().runs.iter().filter_map(|run| open_report(run, environment));
-    reports.any(|report| report.error.is_some())
+    reports.any(|report| report.error.is_some() || report.was_stopped || report.paused)
 }
 
 /// Returns the report of a run that has not ended.
@@ -245,9 +245,23 @@ pub(super) fn conclude(
     session: &mut Session<'_>,
 ) -> Result<Exit, PlaybookError> {
     let is_good = report.state == State::Good;
-    let offer = if omitted.can_be_finished && is_good { Offer::Always } else { Offer::IfWatched };
+    let has_midway_nodes = !is_good && !report.midway.healthy.is_empty();
+    if has_midway_nodes && job.path().is_none() {
+        session.console.say(
+            "To finish the nodes that were left midway, run the playbook again. That repeats all steps on all its nodes.",
+        );
+    }
+    let is_unfinished = |state| matches!(state, NodeState::Passed | NodeState::Undone);
+    let needs_rerun = if is_good {
+        omitted.can_be_finished
+    } else {
+        job.path().is_some() && job.progress().count(is_unfinished) > 0
+    };
+    let offer = if needs_rerun { Offer::Always } else { Offer::IfWatched };
     let run = Run { offer, is_playbook: true };
-    end::with_job(result, &omitted.shortfall(), job, run, session)
+    let exit = end::with_job(result, &omitted.shortfall(), job, run, session)?;
+    // The job is finished if the run has stopped or failed after the last step of its last node.
+    Ok(if report.state == State::Failed { Exit::Problem } else { exit })
 }
 
 /// Does the same as [`conclude`] for a command that could not begin or resume its run.

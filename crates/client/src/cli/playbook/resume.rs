@@ -12,7 +12,8 @@ use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::Job;
 use crate::playbook::{
-    Begun, Decision, Event, Folder, Playbook, Report, State, Store, StoreError, Way, find_inputs,
+    Begun, Decision, Driver, Event, Folder, Playbook, Report, State, Store, StoreError, Way,
+    find_inputs,
 };
 
 /// Options of `antiphon playbook resume`.
@@ -56,6 +57,9 @@ pub struct UndoArgs {
 pub struct StopArgs {
     /// The run's name, or its first characters [default: the latest run]
     pub run: Option<String>,
+    /// Pause the run when its current batch is finished; playbook resume continues it
+    #[arg(long)]
+    pub after_batch: bool,
 }
 
 /// The purpose for which an interrupted run is taken over.
@@ -135,14 +139,13 @@ impl ResumeArgs {
         let session = &mut Session::new(&mut client, console);
         let exit = run.drive(session, &mut screen, |taken| match (done, purpose) {
             (true, _) => vec![Event::Undo],
-            (false, _) if taken.is_new => vec![Event::Started],
+            (false, TakeoverPurpose::GoOn) if taken.is_new => vec![Event::Started],
             (false, TakeoverPurpose::GoOn) => {
                 vec![Event::Resumed { published: taken.published, decision }]
             }
-            (false, TakeoverPurpose::Undo) => vec![
-                Event::Stop { reason: "stopped by antiphon playbook undo".to_owned() },
-                Event::Resumed { published: taken.published, decision },
-            ],
+            (false, TakeoverPurpose::Undo) => {
+                vec![Event::ResumedToUndo { published: taken.published, decision }]
+            }
         });
         let exit = exit.await;
         if done {
@@ -186,12 +189,33 @@ impl StopArgs {
                 }
             };
         }
+        if self.after_batch {
+            return pause(&folder, console);
+        }
         folder.ask_to_stop("stopped by antiphon playbook stop")?;
         console.say(&format!(
             "{run} is stopping: it waits for the current step, then runs the undo of each completed step. Tasks that run on nodes continue"
         ));
         Ok(Exit::Good)
     }
+}
+
+fn pause(folder: &Folder, console: &mut Console) -> Result<Exit, PlaybookError> {
+    if !stored_playbook(folder)?.has_rollout() {
+        return nothing(
+            folder,
+            "has no rollout, and so no batches; to stop it, omit --after-batch",
+        );
+    }
+    if folder.stop_reason().is_some_and(|reason| reason != Driver::AFTER_BATCH) {
+        return nothing(folder, "is stopping already");
+    }
+    folder.ask_to_stop(Driver::AFTER_BATCH)?;
+    let run = &folder.id;
+    console.say(&format!(
+        "{run} pauses after its current batch, or runs to its end if its rollouts are over. To continue it then: antiphon playbook resume {run}"
+    ));
+    Ok(Exit::Good)
 }
 
 fn nothing(folder: &Folder, state: &'static str) -> Result<Exit, PlaybookError> {

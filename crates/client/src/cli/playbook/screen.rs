@@ -162,6 +162,10 @@ impl Watcher for Screen {
         ));
     }
 
+    fn stop_after_batch(&mut self) {
+        self.line("asked to stop after the current batch; Ctrl-C stops after the current step");
+    }
+
     fn warn(&mut self, text: &str) {
         self.line(&format!("warning: {}", message_line(text)));
     }

@@ -194,7 +194,7 @@ fn summary(text: &mut String, report: &Report) {
     for missing in &report.missing_regions {
         writeln!(text, "  {}", missing.sentence()).ok();
     }
-    midway(text, report);
+    left_behind(text, report);
     for left in &report.left {
         let nodes = some_nodes(left.nodes.iter().map(|node| &**node), NAMED);
         writeln!(text, "  not undone: {} on {nodes}: {}", left.step, left.why).ok();
@@ -202,7 +202,8 @@ fn summary(text: &mut String, report: &Report) {
     match report.state {
         State::Interrupted => {
             if let Some(next) = &report.next {
-                writeln!(text, "  interrupted at: {next}").ok();
+                let how = if report.paused { "paused" } else { "interrupted" };
+                writeln!(text, "  {how} at: {next}").ok();
             }
             let open = report.unanswered();
             if !open.is_empty() {
@@ -230,24 +231,19 @@ fn summary(text: &mut String, report: &Report) {
     }
 }
 
-/// Names the nodes that a run has left in the middle of its steps, for example drained.
-fn midway(text: &mut String, report: &Report) {
-    let midway = &report.midway;
-    let healthy = match report.state {
-        // A good run has only failed ones, which the summary has named.
-        State::Good | State::Running => return,
-        State::Interrupted => "not failed, at",
-        State::Failed | State::Nobody => "not failed, after",
-    };
-    if midway.is_empty() || report.changed_no_node() {
-        return;
+/// Names the nodes on which a run that ended early or was paused has left changes.
+fn left_behind(text: &mut String, report: &Report) {
+    let midway = report.midway_groups();
+    if !midway.is_empty() {
+        writeln!(text, "  left in the middle of their steps:").ok();
     }
-    writeln!(text, "  left in the middle of their steps:").ok();
-    for (step, nodes) in &midway.healthy {
-        writeln!(text, "    {healthy} {step}: {}", unfinished_nodes(nodes)).ok();
+    text.extend(midway.iter().map(|group| format!("    {}: {}\n", group.label, group.nodes)));
+    for group in report.undone_groups() {
+        writeln!(text, "  {}: {}", group.label, group.nodes).ok();
     }
-    if !midway.failed.is_empty() {
-        writeln!(text, "    failed: {}", unfinished_nodes(&midway.failed)).ok();
+    for kept in &report.in_effect {
+        writeln!(text, "  still in effect: {} on {}", kept.step, unfinished_nodes(&kept.nodes))
+            .ok();
     }
 }
 
@@ -283,6 +279,20 @@ fn lack_of_effect(report: &Report) -> Option<&'static str> {
     }
 }
 
+/// Prints the report as a document, or else its summary.
+pub(super) fn print_summary(
+    report: &Report,
+    format: FormatArgs,
+    console: &mut Console,
+) -> Result<(), PlaybookError> {
+    if format.is_document() {
+        return Ok(console.print(&format.write(report, 2))?);
+    }
+    let mut text = String::new();
+    summary(&mut text, report);
+    Ok(console.print(&crate::text::clean(&text))?)
+}
+
 /// Stores and prints the report of a run, and returns the verdict.
 pub(super) fn conclude(
     report: &Report,
@@ -292,13 +302,7 @@ pub(super) fn conclude(
     console: &mut Console,
 ) -> Result<Verdict, PlaybookError> {
     folder.write_report(&json(report, 2))?;
-    if format.is_document() {
-        console.print(&format.write(report, 2))?;
-    } else {
-        let mut text = String::new();
-        summary(&mut text, report);
-        console.print(&crate::text::clean(&text))?;
-    }
+    print_summary(report, format, console)?;
     Ok(match outcome.verdict {
         Ended::Good if report.skipped.is_empty() => Verdict::Good,
         Ended::Good | Ended::Failed => Verdict::Partial,

@@ -5,6 +5,7 @@ use antiphon_playbook::journal::JournalError;
 use crate::client::ExchangeError;
 use crate::connection::ConnectionError;
 use crate::playbook::StoreError;
+use crate::rpc::CallError;
 use crate::tasks::TaskError;
 
 /// The reason why a run was interrupted. Its journal is still valid, so the run can be resumed.
@@ -42,12 +43,26 @@ pub enum DriveError {
         /// The nodes.
         nodes: String,
     },
+    /// The user has asked the run to stop after its batch.
+    #[error("the run is paused")]
+    Paused,
     /// A step needs confirmation, but no user can be asked.
     #[error("cannot ask without a terminal: {question}?")]
     NobodyToAsk {
         /// The question.
         question: String,
     },
+}
+
+impl DriveError {
+    pub(super) fn is_lost_broker(&self) -> bool {
+        matches!(
+            self,
+            Self::Exchange(ExchangeError::Connection(error))
+            | Self::Task(TaskError::Call(CallError::Exchange(ExchangeError::Connection(error))))
+                if error.is_lost_broker()
+        )
+    }
 }
 
 impl From<ConnectionError> for DriveError {

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antiphon_playbook::journal::Record;
-use antiphon_playbook::{Answer, AskId, Asked, Name};
+use antiphon_playbook::{Answer, AskId, Asked, Event, Name};
 use antiphon_wire::Identity;
 use serde_json::{Map, Value, json};
 
-use super::{DriveError, Driver, STOP_LOOK, Watcher};
+use super::{DriveError, Driver, Watcher};
 use crate::client::{Client, ExchangeError};
 use crate::ddl::AgentDdl;
 use crate::job::Start;
@@ -103,17 +103,14 @@ impl Driver {
             .masking(self.run.mask().clone());
 
         let until = self.next_deadline();
-        let mut next_look = self.now();
         // Neither `undo` nor the next batch may begin while a silent node may still be at work.
         let is_open = |rollout: &rollout::Driver<'_>| {
             !rollout.is_over() || (rollout.window.has_nodes_at_work() && !rollout.has_failed())
         };
         while is_open(&rollout) && tokio::time::Instant::now() + LAST_MOMENT < until {
-            if next_look <= self.now() {
-                next_look = self.now() + STOP_LOOK;
-                if self.look_for_stop(watcher)? {
-                    rollout.window.close();
-                }
+            self.look_for_stop(watcher)?;
+            if self.run.is_request_cancelled() {
+                rollout.window.close();
             }
             let step = rollout.step(client).await;
             step.warnings.iter().for_each(|warning| self.warn(warning, watcher));
@@ -143,10 +140,14 @@ impl Driver {
             return Err(error.into());
         }
         let nodes = some_nodes(end.window.outlasting().map(Identity::as_str), NAMED);
-        if !nodes.is_empty() && !self.is_stopping {
+        let is_cancelled = self.run.is_request_cancelled();
+        if !nodes.is_empty() && !is_cancelled {
             return Err(DriveError::StillRunning { step: asked.step.to_string(), nodes });
         }
-        for (node, answer) in last_answers(&end.window, self.is_stopping) {
+        for node in end.window.waiting().filter(|_| is_cancelled) {
+            self.handle(Event::Withheld { ask: asked.id, node: node.as_str().into() }, watcher)?;
+        }
+        for (node, answer) in last_answers(&end.window, is_cancelled) {
             self.enter(asked.id, node, answer, watcher)?;
         }
         Ok(())
@@ -188,15 +189,6 @@ impl Driver {
         let record = Record::Started { ask, node: node.as_str().into(), start: json!(start) };
         Ok(self.journal.write(&record)?)
     }
-
-    /// Passes a new stop request to the state machine. Returns true if there was one.
-    fn look_for_stop(&mut self, watcher: &mut dyn Watcher) -> Result<bool, DriveError> {
-        let reason = super::stop_reason(&self.stop, &self.folder).filter(|_| !self.is_stopping);
-        let Some(reason) = reason else { return Ok(false) };
-        let event = self.stop(reason, watcher);
-        self.handle(event, watcher)?;
-        Ok(true)
-    }
 }
 
 impl FollowedAction<'_> {
@@ -221,14 +213,12 @@ impl FollowedAction<'_> {
     }
 }
 
-/// Returns the answers for the nodes that have no final result.
-fn last_answers(window: &Window, is_stopping: bool) -> Vec<(&Identity, Answer)> {
+/// Returns the answers for the nodes that have no final result, except those that a stop has kept from the request.
+fn last_answers(window: &Window, is_cancelled: bool) -> Vec<(&Identity, Answer)> {
     let open = window.results().filter(|(_, result)| result.kind.is_open());
     let open = open.map(|(node, result)| (node, answer(&result)));
-    let unstarted = window.waiting().map(|node| {
-        let answer = if is_stopping {
-            not_run_answer("the playbook was stopped")
-        } else if window.was_busy(node) {
+    let unstarted = window.waiting().filter(|_| !is_cancelled).map(|node| {
+        let answer = if window.was_busy(node) {
             not_run_answer("busy with another run")
         } else {
             absent_answer("no reply to a ping within the step's timeout")

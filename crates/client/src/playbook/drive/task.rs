@@ -1,11 +1,13 @@
 //! Runs the Puppet tasks of a playbook.
 
+use std::ops::ControlFlow;
+
 use antiphon_playbook::{Answer, AskId, Asked, Event, Request};
 use antiphon_wire::Identity;
 use tokio::sync::mpsc;
 use tokio::time::sleep_until;
 
-use super::{DriveError, Driver, Watcher, stopped};
+use super::{DriveError, Driver, Watcher};
 use crate::client::{Client, ExchangeError};
 use crate::playbook::collective::by_collective;
 use crate::playbook::task::{Ready, answer as task_answer, prepare, task_id};
@@ -74,18 +76,21 @@ impl Driver {
         tokio::pin!(running);
         let outcomes = loop {
             let until = self.next_deadline();
-            tokio::select! {
-                biased;
-                Some(heard) = heard.recv() => match heard {
-                    Ok(outcome) => self.enter(asked.id, &outcome.node, task_answer(&outcome), watcher)?,
-                    Err(trouble) => self.warn(&trouble, watcher),
-                },
-                outcomes = &mut running => break outcomes?,
-                reason = stopped(&self.stop, &self.folder, self.is_stopping) => {
-                    let event = self.stop(reason, watcher);
-                    self.handle(event, watcher)?;
+            let next = async {
+                tokio::select! {
+                    biased;
+                    Some(heard) = heard.recv() => ControlFlow::Continue(heard),
+                    outcomes = &mut running => ControlFlow::Break(outcomes),
+                    () = sleep_until(until) => ControlFlow::Break(Ok(Vec::new())),
                 }
-                () = sleep_until(until) => break Vec::new(),
+            };
+            match self.wait_unless_stopped(next, watcher).await? {
+                Some(ControlFlow::Continue(Ok(outcome))) => {
+                    self.enter(asked.id, &outcome.node, task_answer(&outcome), watcher)?;
+                }
+                Some(ControlFlow::Continue(Err(trouble))) => self.warn(&trouble, watcher),
+                Some(ControlFlow::Break(outcomes)) => break outcomes?,
+                None => {}
             }
         };
         for outcome in &outcomes {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use antiphon_playbook::{AskId, Decision, Event, Name, News, Run};
 use tokio::sync::oneshot;
 
-use super::{DriveError, Driver, stopped};
+use super::{DriveError, Driver};
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a question.
@@ -21,6 +21,8 @@ pub trait Watcher {
     fn show(&mut self, run: &Run);
     /// Reports a stop request. The current step may still receive answers.
     fn stop(&mut self, _reason: &str) {}
+    /// Reports a request to stop after the current batch.
+    fn stop_after_batch(&mut self) {}
     /// Prints a warning.
     fn warn(&mut self, text: &str);
     /// Asks the user a question. Returns `None` if no user can be asked.
@@ -49,19 +51,19 @@ impl Driver {
         question: &str,
         watcher: &mut dyn Watcher,
     ) -> Result<(), DriveError> {
-        let Some(answer) = watcher.ask(&Question::GoOn(question.to_owned())) else {
+        let Some(mut answer) = watcher.ask(&Question::GoOn(question.to_owned())) else {
             return Err(DriveError::NobodyToAsk { question: question.to_owned() });
         };
-        let event = tokio::select! {
-            reason = stopped(&self.stop, &self.folder, self.is_stopping) => {
-                self.stop(reason, watcher)
-            }
-            answer = answer => {
+        loop {
+            if let Some(answer) = self.wait_unless_stopped(&mut answer, watcher).await? {
                 let answer = answer.unwrap_or_default().trim().to_lowercase();
-                Event::Confirmed { ask, go_on: matches!(answer.as_str(), "y" | "yes") }
+                let go_on = matches!(answer.as_str(), "y" | "yes");
+                return self.handle(Event::Confirmed { ask, go_on }, watcher);
             }
-        };
-        self.handle(event, watcher)
+            if self.run.is_stopping() || self.run.is_paused() {
+                return Ok(());
+            }
+        }
     }
 
     pub(super) async fn doubt(

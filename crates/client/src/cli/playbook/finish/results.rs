@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_playbook::{HERE, Steps};
+use antiphon_playbook::{HERE, NodeProgress, Steps};
 use antiphon_wire::Identity;
 
 use crate::job::{NodeResult, State};
@@ -18,8 +18,6 @@ pub(super) struct Results<'a> {
     asked: BTreeMap<&'a str, Asked<'a>>,
     /// The nodes that were offline.
     skipped: BTreeSet<&'a str>,
-    /// The nodes that a failed run has taken through all their steps.
-    complete: BTreeSet<&'a str>,
     /// The steps that could not be undone, by node.
     not_undone: BTreeMap<&'a str, Vec<&'a str>>,
 }
@@ -93,10 +91,8 @@ impl<'a> Results<'a> {
         for left in &report.left {
             left.nodes.iter().for_each(|node| not_undone.entry(node).or_default().push(&left.step));
         }
-        let is_good = report.state == playbook::State::Good;
-        let complete = if is_good { BTreeSet::new() } else { complete(playbook, report) };
         let skipped = report.skipped.iter().map(|node| &**node).collect();
-        Self { report, asked, skipped, complete, not_undone }
+        Self { report, asked, skipped, not_undone }
     }
 
     /// Returns the further failures of each node that has failed a followed Puppet run.
@@ -124,6 +120,7 @@ impl<'a> Results<'a> {
             // In a good run, conditions have skipped all its steps, as they would in a later run.
             return if self.is_good() { State::Done } else { State::Missed }.into();
         };
+        let progress = self.report.progress.get(node);
         let failed =
             |message: &str| NodeResult { state: State::Failed, message: message.to_owned() };
         if self.report.unknown.contains_key(node) {
@@ -139,17 +136,21 @@ impl<'a> Results<'a> {
             }
         } else if self.not_undone.contains_key(node) {
             failed("a step could not be undone")
-        } else if self.is_good() || self.complete.contains(node) {
+        } else if self.is_good() || progress == Some(&NodeProgress::Complete) {
             let is_unconfirmed = self.report.unconfirmed.contains(node);
             let message = if is_unconfirmed { "unconfirmed" } else { "" };
             NodeResult { state: State::Done, message: message.to_owned() }
+        } else if progress.is_none() {
+            // The node has got only hooks.
+            State::Missed.into()
+        } else if progress == Some(&NodeProgress::Unverified) {
+            let message = "it has passed its steps, but a check after them has failed".to_owned();
+            NodeResult { state: State::Passed, message }
         } else if asked.has_undone {
             NodeResult { state: State::Undone, message: asked.describe_undo() }
-        } else if asked.has_answered() {
+        } else {
             let steps: Vec<_> = asked.steps.iter().map(|(step, _)| *step).collect();
             NodeResult { state: State::Passed, message: format!("steps: {}", steps.join(", ")) }
-        } else {
-            State::Silent.into()
         }
     }
 
@@ -180,24 +181,6 @@ impl<'a> Results<'a> {
 /// Returns true if the reason for a node's failure names this step.
 fn is_about(reason: &str, step: &str) -> bool {
     reason.strip_prefix(step).is_some_and(|rest| rest.starts_with(':'))
-}
-
-/// Returns the nodes that a failed run has taken through all their steps, as a good run would have.
-fn complete<'a>(playbook: &Playbook, report: &'a Report) -> BTreeSet<&'a str> {
-    let last_step = last_step_for_nodes(&playbook.steps);
-    let mut batches: Vec<_> = report
-        .requests
-        .iter()
-        .filter(|request| {
-            request.purpose == Purpose::Do && Some(&request.step) == last_step.as_ref()
-        })
-        .collect();
-    // No node has failed, so a check or the user has stopped the run, perhaps because of the last batch.
-    if report.failed.is_empty() {
-        while batches.pop().is_some_and(|request| request.attempt > 1) {}
-    }
-    let answers = batches.into_iter().flat_map(|request| &request.nodes);
-    answers.filter(|(_, answer)| answer.status == Some(0)).map(|(node, _)| &**node).collect()
 }
 
 /// Returns the last step that concerns nodes, with its outer steps, as reports name it.
