@@ -100,13 +100,23 @@ pub(crate) fn end_of_hold(name: &str, progress: &Progress) -> String {
 }
 
 /// Describes the nodes that `antiphon jobs retry` takes without options, if there are any.
-fn nodes_to_retry(progress: &Progress) -> Option<&'static str> {
-    match (has(progress, State::Failed), has(progress, State::Undone)) {
+fn nodes_to_retry(progress: &Progress) -> Option<String> {
+    let others = match (has(progress, State::Failed), has(progress, State::Undone)) {
         (true, true) => Some("the failed and the undone nodes"),
         (true, false) => Some("the failed nodes"),
         (false, true) => Some("the undone nodes"),
         (false, false) => None,
+    };
+    if !has(progress, State::Passed) {
+        return others.map(str::to_owned);
     }
+    let midway = "the nodes that were left midway";
+    Some(others.map_or_else(|| midway.to_owned(), |others| format!("{midway}, and on {others}")))
+}
+
+/// Returns true if a playbook has ended early for nodes that have not failed.
+fn has_unfinished_nodes(progress: &Progress) -> bool {
+    has(progress, State::Undone) || has(progress, State::Passed)
 }
 
 /// Returns the commands that show the output of failed tasks, which is still on their nodes.
@@ -122,7 +132,7 @@ fn for_failed_tasks(progress: &Progress) -> impl Iterator<Item = String> {
 /// Returns the step that lets the next run repeat the action on the failed nodes, if there are any.
 pub(super) fn retry_step(name: &str, progress: &Progress) -> Option<String> {
     let retried = nodes_to_retry(progress)?;
-    let purpose = if has(progress, State::Undone) {
+    let purpose = if has_unfinished_nodes(progress) {
         format!("To repeat all steps on {retried}")
     } else if are_all_failed_nodes_disabled(progress) {
         "To try the disabled nodes again, once Puppet is enabled there".to_owned()
@@ -171,7 +181,7 @@ fn for_failed_nodes(name: &str, progress: &Progress) -> Vec<String> {
     let (retry, dismiss) =
         (format!("antiphon jobs retry {name}"), format!("antiphon jobs dismiss {name}"));
     let mut lines = Vec::from_iter(retry_step(name, progress));
-    if !has(progress, State::Undone) {
+    if !has_unfinished_nodes(progress) {
         lines.extend(dismissals_of_failed_nodes(&dismiss, progress));
         return lines;
     }
@@ -183,26 +193,26 @@ fn for_failed_nodes(name: &str, progress: &Progress) -> Vec<String> {
         lines.extend([
             format!("To continue without the failed nodes: {dismiss} --failed"),
             format!(
-                "  and then, to repeat all steps on the undone nodes and any failed ones: {retry}"
+                "  and then, to repeat all steps on the unfinished nodes and any failed ones: {retry}"
             ),
         ]);
     }
-    lines.push(format!(
+    lines.extend(has(progress, State::Undone).then(|| format!(
         "To leave out the undone nodes, so that they never complete the playbook: {dismiss} --undone"
-    ));
+    )));
     lines
 }
 
 fn for_other_asked_nodes(name: &str, progress: &Progress) -> Vec<String> {
-    let (retry, dismiss) =
-        (format!("antiphon jobs retry {name}"), format!("antiphon jobs dismiss {name}"));
+    let dismiss = format!("antiphon jobs dismiss {name}");
     let mut lines = Vec::new();
     if progress.done_but_not_undone() > 0 {
         lines.push(format!("To leave out a node without undoing its steps: {dismiss} NODE"));
     }
     if has(progress, State::Passed) {
-        lines.push(format!("To run all steps again on a node that has passed: {retry} NODE"));
-        lines.push(format!("To leave the nodes that have passed as they are: {dismiss} --passed"));
+        lines.push(format!(
+            "To leave the nodes that were left midway as they are: {dismiss} --passed"
+        ));
     }
     if let Some(step) = retry_silent_step(name, progress) {
         lines.push(step);

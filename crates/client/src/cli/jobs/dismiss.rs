@@ -142,9 +142,11 @@ fn report_standing(job: &Job, console: &mut Console) {
         console.say(&format!("  {}", leftovers.finishing_step(name)));
     }
     // Without this step, a rollout does not continue after its failed nodes have been dismissed.
-    if summary.undone > 0 && summary.undone == summary.counts.failed {
-        console
-            .say(&format!("  To repeat all steps on the undone nodes: antiphon jobs retry {name}"));
+    if summary.undone + summary.passed > 0 && summary.undone == summary.counts.failed {
+        let nodes = if summary.passed > 0 { "unfinished" } else { "undone" };
+        console.say(&format!(
+            "  To repeat all steps on the {nodes} nodes: antiphon jobs retry {name}"
+        ));
     }
 }
 

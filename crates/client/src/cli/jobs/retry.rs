@@ -21,7 +21,7 @@ pub struct RetryArgs {
     /// The job, and the output options.
     #[command(flatten)]
     pub job: JobArgs,
-    /// The nodes that have failed, and those whose steps were undone [default, without --silent]
+    /// The nodes that have failed, and those whose steps were undone [default: these, and those that a playbook left midway]
     #[arg(long)]
     pub failed: bool,
     /// The silent nodes and those with a running task; they may have run the action already
@@ -95,9 +95,8 @@ impl RetryArgs {
         let is_chosen = |state| match state {
             State::Failed | State::Undone => self.failed || !self.silent,
             State::Silent | State::Running => self.silent,
-            State::Done | State::Passed | State::Missed | State::Absent | State::LeftOut(_) => {
-                false
-            }
+            State::Passed => !self.failed && !self.silent,
+            State::Done | State::Missed | State::Absent | State::LeftOut(_) => false,
         };
         // The next run fetches the result of a Puppet run in progress, which must also keep its slot.
         let progress = job.progress();

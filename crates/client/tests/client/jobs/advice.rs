@@ -129,8 +129,7 @@ impl Stopped {
         let (before, actions) = (self.site.nodes_of("x").await, self.actions());
         let mut step = step.to_owned();
         if step.ends_with(" NODE") {
-            let state = if step.contains("passed") { "passed" } else { "missed" };
-            step = step.replace("NODE", before[state][0].as_str().unwrap());
+            step = step.replace("NODE", before["missed"][0].as_str().unwrap());
         }
         if let Some((_, command)) = step.split_once(": antiphon ") {
             let ended = self.site.run(command, &[]).await;
@@ -177,7 +176,10 @@ fn mentions(step: &str, node: &str, nodes: &Value) -> bool {
     } else if NODES.iter().any(|name| step.ends_with(&format!(" {name}"))) {
         step.ends_with(&format!(" {node}"))
     } else {
-        state.is_some_and(|state| step.contains(state))
+        let is_unfinished =
+            matches!(state, Some("passed" | "undone")) && step.contains("unfinished");
+        let is_midway = state == Some("passed") && step.contains("left midway");
+        is_unfinished || is_midway || state.is_some_and(|state| step.contains(state))
     }
 }
 

@@ -1,6 +1,7 @@
 //! A playbook that has failed holds its job, and a later run serves the nodes that are left.
 
 mod draining;
+mod stopped;
 mod thawing;
 
 use std::fs;
@@ -70,14 +71,14 @@ async fn tolerated_failure_holds_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn retry_spares_the_nodes_that_have_passed() {
+async fn only_retry_of_the_failed_nodes_spares_those_that_have_passed() {
     let last = "{name: last, on: fleet, action: puppet.status}";
     let (site, line) = failed_on_b(&format!("{}, {last}", rollout(0))).await;
     let nodes = site.nodes_of("x").await;
     assert_eq!((&nodes["passed"], &nodes["failed"]), (&json!(["a"]), &json!(["b"])));
     machines::with("b", |machine| machine.is_broken = false);
 
-    site.jobs("retry x").await;
+    site.jobs("retry x --failed").await;
     assert_ends(
         &site.run(&line, &[]).await,
         2,
