@@ -16,6 +16,7 @@ mod jobs;
 mod link;
 mod missing;
 mod names;
+mod offline;
 mod options;
 mod ping;
 mod piped;

@@ -5,6 +5,7 @@
 //! A command exits with **1** (`Exit::Warning`) if nothing has failed, and:
 //!
 //! - it has followed a Puppet run whose success is unconfirmed, because its log is missing; or
+//! - it changes all nodes, or all with an agent, and a known node is offline; or
 //! - it has `--job`, and the job waits: for nodes that are down or beyond its `--limit`, for a site that is
 //!   away, for a region that the user allows to be missing, or with `--strict` for a list of nodes; or
 //! - it has only `--strict`, and has missed a known node, such a site or such a region; or no gateway has
@@ -19,6 +20,7 @@ mod brief;
 mod leftovers;
 mod lines;
 mod majority;
+mod offline;
 mod steps;
 mod verdict;
 
@@ -29,11 +31,12 @@ use antiphon_errors::Exit;
 pub(crate) use brief::Failure;
 pub(crate) use leftovers::Leftovers;
 pub(crate) use lines::WITHOUT_GATEWAY;
+pub(crate) use offline::unreported_nodes;
 pub(crate) use steps::{Detail, end_of_hold, steps, undos};
 pub use verdict::Verdict;
 
 use crate::job::{Job, JobKind, Standing, State};
-use crate::shortfall::Shortfall;
+use crate::shortfall::{MissedChange, Shortfall};
 
 /// The facts with which a command ends.
 #[derive(Debug)]
@@ -141,7 +144,7 @@ fn exit_without_named_job(ending: &Ending<'_>) -> Exit {
         Verdict::Nobody if ending.shortfall.lacks_required_region() => Exit::Problem,
         Verdict::Good if ending.lacks_region_or_source() => Exit::Problem,
         Verdict::Good if ending.inherits_trouble() => Exit::Problem,
-        Verdict::Good if ending.fails_strict() => Exit::Warning,
+        Verdict::Good if ending.has_missed_change() || ending.fails_strict() => Exit::Warning,
         Verdict::Good | Verdict::Partial | Verdict::Nobody | Verdict::Usage => ending.nodes.exit(),
     }
 }
@@ -210,6 +213,12 @@ impl Ending<'_> {
                 && job.kind() == JobKind::Continued
                 && ([State::Failed, State::Undone, State::Passed].into_iter().any(has)
                     || job.progress().done_but_not_undone() > 0))
+    }
+
+    /// Returns true if the command has changed nodes, and certainly was meant for one that is offline.
+    fn has_missed_change(&self) -> bool {
+        // The plan of a playbook has the same shortfall as its run.
+        matches!(self.job, JobUse::Run(_)) && self.shortfall.missed_change == MissedChange::Certain
     }
 
     /// Returns true if the command has `--strict`, and a known node was missed or may have been.

@@ -12,6 +12,19 @@ use crate::text::some_nodes;
 /// The maximum number of regions to name.
 const NAMED: usize = 20;
 
+/// The evidence that a change has missed a node that is offline.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum MissedChange {
+    /// The command changes nothing, has a limit, or has missed no node that counts.
+    #[default]
+    None,
+    /// A node is offline, and only that node could tell whether it matches the filter.
+    Possible,
+    /// A node is offline, and the command was meant for it.
+    Certain,
+}
+
 /// The gaps of a command. A playbook stores them with its run, for the command that resumes it. That needs
 /// no names of regions, because a run only begins if the user accepts those that are missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +32,9 @@ pub(crate) struct Shortfall {
     pub(crate) missed: Missed,
     /// True if the search was for all nodes, or for all with an agent.
     pub(crate) is_for_all: bool,
+    /// `None` in the playbook runs of 0.10.0 and earlier, which thus end as they would have.
+    #[serde(default)]
+    pub(crate) missed_change: MissedChange,
     /// True if the command has made a search with `--strict`.
     pub(crate) is_strict: bool,
     /// True if a region, a site or a gateway is missing, even if the user accepts that.
@@ -54,6 +70,7 @@ impl Shortfall {
     /// Adds the result of another search of the same command.
     pub(crate) fn add(&mut self, other: Self) {
         self.is_for_all |= other.is_certain();
+        self.missed_change = self.missed_change.max(other.missed_change);
         self.is_strict |= other.is_strict;
         self.is_unchecked |= other.is_unchecked;
         self.missed.add(other.missed);

@@ -176,6 +176,9 @@ pub enum CommandError {
         /// The value of the option that accepts the list.
         regions: String,
     },
+    /// The error would exit with 64, but nodes may have run the action.
+    #[error(transparent)]
+    AfterSending(Box<Self>),
     /// The user interrupted the command before it had results.
     #[error("interrupted")]
     Interrupted,
@@ -264,10 +267,17 @@ impl CommandError {
             | Self::Task(_)
             | Self::TaskSource(_)
             | Self::Incomplete(_)
+            | Self::AfterSending(_)
             | Self::IncompleteList { .. }
             | Self::Interrupted
             | Self::Output(_) => Verdict::Partial,
         }
+    }
+
+    /// Returns this error for a command that has sent its action, because exit code 64 promises that
+    /// nothing was sent.
+    pub(super) fn after_sending(self) -> Self {
+        if self.verdict() == Verdict::Usage { Self::AfterSending(Box::new(self)) } else { self }
     }
 
     /// Returns true if the program that reads the results has closed the pipe, which needs no message.

@@ -19,7 +19,7 @@ use crate::fabric::{Missing, away_line};
 use crate::job::{Coverage, Gap};
 use crate::missed::Missed;
 use crate::reach::{Audience, Finding, Judgement, about_last_request};
-use crate::shortfall::Shortfall;
+use crate::shortfall::{MissedChange, Shortfall};
 use crate::text::some_nodes;
 
 /// The maximum number of sites to name in a warning.
@@ -63,6 +63,10 @@ pub(super) struct Reach {
     pub(super) unasked: BTreeMap<String, Unasked>,
     /// True if the search has conditions that only a node can check, so that a missed one may not match.
     pub(super) has_conditions: bool,
+    /// True if the search is for all nodes or for all with one agent, which the regions' lists can tell.
+    is_for_all_listed: bool,
+    /// The regions whose gateways only observe.
+    observed: BTreeSet<String>,
     /// True if routes had to count instead of receipts.
     pub(super) is_predicted: bool,
 }
@@ -91,10 +95,11 @@ impl Reach {
         // A gateway that only observes must not change the output of scripts, or make cron send mail.
         // A table of groups stands for the whole fleet, so it shows these nodes even in a pipe.
         let shows_missed = session.console.progress || session.prints_table;
-        for region in judgement.informative_regions() {
-            reach.shortfall.missed.unlisted_regions.remove(&region);
+        reach.observed = judgement.informative_regions();
+        for region in &reach.observed {
+            reach.shortfall.missed.unlisted_regions.remove(region);
             if !shows_missed {
-                reach.shortfall.missed.nodes.remove(&region);
+                reach.shortfall.missed.nodes.remove(region);
             }
         }
         reach.coverage = coverage::of(&judgement, &reach.shortfall);
@@ -112,10 +117,26 @@ impl Reach {
         self.has_conditions = crate::filter::has_conditions(filter);
         let Shortfall { missed, is_for_all, .. } = &mut self.shortfall;
         *is_for_all = listed.is_none() && Filter { agent: Vec::new(), ..filter.clone() }.is_empty();
+        let mut agents: BTreeSet<_> = filter.agent.iter().map(String::as_str).collect();
+        agents.retain(|agent| !Filter::COMMON_AGENTS.contains(agent));
+        self.is_for_all_listed =
+            *is_for_all && agents.len() <= 1 && !agents.iter().any(|agent| agent.starts_with('/'));
         missed.retain_identities(&filter.identity);
         if let Some(listed) = listed {
             let listed: BTreeSet<_> = listed.iter().map(Identity::as_str).collect();
             missed.retain(|name| listed.contains(name));
+        }
+    }
+
+    /// Notes that the command changes all nodes of this search, so that it must not pass over the offline
+    /// ones. The job must have removed the excluded nodes before.
+    pub(super) fn note_change(&mut self) {
+        let shortfall = &mut self.shortfall;
+        let counts = |region: &String| !shortfall.allows(region) && !self.observed.contains(region);
+        let mut regions = shortfall.missed.nodes.iter();
+        if regions.any(|(region, nodes)| nodes.has_absent() && counts(region)) {
+            shortfall.missed_change =
+                if self.is_for_all_listed { MissedChange::Certain } else { MissedChange::Possible };
         }
     }
 

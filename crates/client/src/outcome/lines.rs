@@ -11,9 +11,8 @@ use antiphon_wire::Identity;
 use super::steps::{
     Detail, has_results_to_fetch, hold_of, retry_silent_step, retry_step, steps, undos,
 };
-use super::{Ending, JobRun, JobUse, Leftovers, Offer, majority};
+use super::{Ending, JobRun, JobUse, Leftovers, Offer, majority, offline};
 use crate::job::{Job, JobKind, Scope, State, format_rfc3339, name_of_stored};
-use crate::missed::UNKNOWN_REGION;
 use crate::puppet_run::missing_logs_warning;
 use crate::shortfall::Shortfall;
 use crate::text::some_nodes;
@@ -99,6 +98,7 @@ fn gaps(ending: &Ending<'_>) -> Vec<String> {
         lines.extend(shortfall.missed.lines());
     }
     if !shortfall.is_strict {
+        lines.extend(offline::advice(shortfall).filter(|_| shows_missed_nodes(ending)));
         return lines;
     }
     lines.extend(advice_on_nodes(shortfall));
@@ -116,28 +116,20 @@ pub(super) fn lack_of_lists(ending: &Ending<'_>) -> Option<String> {
     ))
 }
 
-/// Returns the steps for the nodes that a strict command has missed. It fills in no name of a node,
-/// because only the user knows which are retired, and which have crashed.
+/// Returns the steps for the nodes that a strict command has missed.
 fn advice_on_nodes(shortfall: &Shortfall) -> Vec<String> {
     if shortfall.missed.nodes.is_empty() {
         return Vec::new();
     }
     let mut lines = vec![format!("  {CHECK_MISSED_NODES}")];
-    let regions = shortfall.missed.nodes.keys().filter(|region| *region != UNKNOWN_REGION);
-    let region = match regions.collect::<Vec<_>>().as_slice() {
-        [] => return lines,
-        [only] => quoted(only),
-        [_, _, ..] => "REGION".to_owned(),
-    };
+    let Some(retirement) = offline::retirement(&shortfall.missed) else { return lines };
     if !shortfall.is_for_all {
         lines.push(
             "  They may not match your filter. With --dm puppetdb, only nodes that PuppetDB selects can be missed"
                 .to_owned(),
         );
     }
-    lines.push(format!(
-        "  If one is gone for good, an operator can retire it with: antiphon region forget {region} --node NAME"
-    ));
+    lines.push(format!("  {retirement}"));
     lines
 }
 

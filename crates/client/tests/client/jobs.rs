@@ -4,6 +4,7 @@ mod absent;
 mod advice;
 mod amending;
 mod brakes;
+mod changes;
 mod commands;
 mod following;
 mod grouped;
@@ -335,7 +336,7 @@ async fn disconnected_nodes_are_reported_only_if_all_nodes_were_meant() {
         ("ping -F os=x", false, false),
     ] {
         let ended = site.run(line, &[]).await;
-        assert_eq!(ended.code(), 0, "{ended:?}");
+        assert_eq!(ended.code(), u8::from(line == JOB), "{ended:?}");
         assert_eq!(
             ended.err.contains("Missed in us: 2 nodes (not connected)"),
             is_reported,
@@ -356,10 +357,10 @@ async fn stored_file_has_the_asked_nodes_and_those_of_the_users_list() {
     let stored = fs::read_to_string(&file).unwrap();
     assert_eq!(site.run("find", &[&file]).await.out, "c\n");
     assert_eq!(fs::read_to_string(&file).unwrap(), stored);
-    assert_eq!(site.run(JOB, &[&file]).await.code(), 0);
+    assert_eq!(site.run(JOB, &[&file]).await.code(), 1);
     let last = site.run(&format!("{JOB} -j"), &[&file, &list, &file]).await;
 
-    assert_eq!((last.code(), last.json()["replies"].to_string()), (0, "[]".to_owned()));
+    assert_eq!((last.code(), last.json()["replies"].to_string()), (1, "[]".to_owned()));
     assert_eq!(site.acted(), ["a.far.us", "b", "c"]);
     assert_eq!(fs::read_to_string(&list).unwrap(), text);
     assert!(!stored.contains("hush") && stored.contains("no luck"), "{stored}");
@@ -416,7 +417,7 @@ async fn killed_command_has_stored_exactly_the_batches_that_it_sent() {
     assert!(timeout(Duration::from_secs(90), site.run(&slow, &[&file])).await.is_err());
     assert_eq!(site.acted().len(), 3);
 
-    assert_eq!(site.run(JOB, &[&file]).await.code(), 0);
+    assert_eq!(site.run(JOB, &[&file]).await.code(), 1);
     assert_eq!(site.acted(), ["a.far.us", "b", "c", "d"]);
 }
 
@@ -430,7 +431,7 @@ async fn second_terminal_is_refused() {
 
     let (first, second) = tokio::join!(run(&mut first, JOB), run(&mut second, JOB));
 
-    assert_eq!(first.code(), 0);
+    assert_eq!(first.code(), 1);
     assert_refused(&second, 2, "another command is using it");
     assert_eq!(site.acted(), ["a.far.us", "b"]);
 }
@@ -458,7 +459,7 @@ async fn unwritable_home_fails_no_first_run() {
     let site = Site::with(&[]).await;
     site.write(".local", "not a directory");
     let ended = site.run(JOB, &[]).await;
-    assert_eq!((ended.code(), offered(&ended)), (0, None));
+    assert_eq!((ended.code(), offered(&ended)), (1, None));
     assert!(ended.err.contains("cannot record which nodes got the request"), "{ended:?}");
 }
 

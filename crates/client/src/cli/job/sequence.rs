@@ -14,6 +14,7 @@ use antiphon_wire::Identity;
 use super::search::select;
 use super::{begin, notes, open, store};
 use crate::cli::discovery::{DiscoveryMethod, Found};
+use crate::cli::offline::{self, Reader};
 use crate::cli::session::Session;
 use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
 use crate::client::Client;
@@ -41,6 +42,8 @@ pub(in crate::cli) struct JobRunPlan<'a> {
     pub(in crate::cli) is_stored: bool,
     /// True if the requests change nothing, so that the user can simply repeat them.
     pub(in crate::cli) is_harmless: bool,
+    /// True for a task that only reports what it would change.
+    pub(in crate::cli) is_noop: bool,
     /// True if the output has a form from which another command can read the nodes.
     pub(in crate::cli) is_pipeable: bool,
 }
@@ -108,6 +111,7 @@ impl JobRunPlan<'_> {
             acting,
             is_stored,
             is_harmless,
+            is_noop,
             is_pipeable,
             ..
         } = self;
@@ -132,6 +136,9 @@ impl JobRunPlan<'_> {
                 .inspect_err(|_| warning.iter().for_each(|line| session.console.say(line)))?;
         }
         let mut job = open.job;
+        if !is_harmless && !is_noop && limit.is_none() && !job.is_named_by_job_option() {
+            chosen.found.reach.note_change();
+        }
         let pick = batch.pick(session.client.config.limit_random);
         let needs_reserve = limit.is_some() && matches!(acting, Acting::Followed(_));
         let candidates = if needs_reserve { chosen.found.nodes.clone() } else { Vec::new() };
@@ -156,7 +163,11 @@ impl JobRunPlan<'_> {
         session.client.job = job;
         let result = Box::pin(steps.send_action_and_print_results(&mut chosen, session)).await;
         let job = std::mem::take(&mut session.client.job);
+        let result = result
+            .map_err(|error| if job.has_started_nodes() { error.after_sending() } else { error });
 
+        let reader = if is_pipeable { Reader::Program } else { Reader::Person };
+        offline::name_nodes(&chosen.found.reach.shortfall, reader, session.console);
         if is_pipeable && let Some(note) = notes::earlier_nodes(&job, session.console) {
             session.note(&note);
         }

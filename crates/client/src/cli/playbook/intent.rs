@@ -3,6 +3,7 @@
 use antiphon_playbook::{Request, Steps};
 use serde_json::{Value, json};
 
+use crate::ddl::changes_nothing;
 use crate::playbook::{Playbook, Work};
 use crate::tasks::AGENT;
 
@@ -25,6 +26,21 @@ pub(super) fn first_action(playbook: &Playbook, set: &str) -> Option<(String, St
         Request::Task { .. } => Some((AGENT.to_owned(), "run_no_wait".to_owned())),
         Request::Command { .. } | Request::Webhook { .. } => None,
     }
+}
+
+/// Returns true if these steps may change the nodes of a set. `outer` is the set of the enclosing step.
+pub(super) fn may_change(steps: &Steps, outer: Option<&str>, set: &str) -> bool {
+    steps.iter().any(|step| {
+        let on = step.on.as_deref().or(outer);
+        let is_change = |request: &Request| match request {
+            Request::Action { agent, action, .. } => !changes_nothing(agent, action),
+            Request::Task { noop, .. } => !noop,
+            // A program on this host can change the nodes of its batch, for example through ssh.
+            Request::Command { .. } | Request::Webhook { .. } => true,
+        };
+        (on == Some(set) && step.requests().any(is_change))
+            || matches!(&step.work, Work::Steps { steps, .. } if may_change(steps, on, set))
+    })
 }
 
 struct First<'a> {

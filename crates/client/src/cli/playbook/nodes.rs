@@ -11,7 +11,7 @@ use serde_json::Map;
 
 use super::PlaybookError;
 use super::duplicates::answering_twice;
-use super::intent::first_action;
+use super::intent::{first_action, may_change};
 use crate::cli::job::OpenJob;
 use crate::cli::reach::{Purpose, Reach};
 use crate::cli::session::Session;
@@ -140,6 +140,12 @@ pub(super) async fn find_nodes(
         // A first search that finds too few nodes must not fix those of the job.
         if nodes.len() >= set.at_least || continues_rollout {
             job::add_search(&mut open.job, nodes.iter().chain(&silent), &mut reach, session)?;
+        }
+        if may_change(&playbook.steps, None, name)
+            && set.limit.is_none()
+            && !open.job.is_named_by_job_option()
+        {
+            reach.note_change();
         }
         found.has_gap |= reach.shortfall.has_gap();
         found.shortfall.add(reach.shortfall);

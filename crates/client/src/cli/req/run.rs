@@ -168,6 +168,7 @@ impl ReqArgs {
             acting: if plan.wait.is_some() { Acting::Followed(None) } else { Acting::Action },
             is_stored: self.agent != UNSTORED_AGENT,
             is_harmless: changes_nothing(&self.agent, &self.action),
+            is_noop: false,
             is_pipeable: self.is_terse(),
         };
         sequence.run(&RequestSteps { args: self, plan }, session).await

@@ -239,6 +239,7 @@ impl RunArgs {
             acting: Acting::Task(run.id.request_id().clone()),
             is_stored: true,
             is_harmless: false,
+            is_noop: self.noop,
             is_pipeable: self.format.is_document(),
         };
         let steps = TaskSteps { args: self, plan, run: &run, wanted: &wanted };

@@ -158,9 +158,9 @@ fn add_list(key: &str, list: &Value, names: &mut Names) -> Result<(), Mistake> {
 fn add_object(fields: &Fields, names: &mut Names) -> Result<(), Mistake> {
     if let Some((key, replies)) = replies(fields) {
         // `jq --slurp` puts several results into a list.
-        match names.purpose {
-            Purpose::Spare => check_success(fields, names.purpose)?,
-            Purpose::Ask => names.gaps.add(gaps::of_result(fields)),
+        check_success(fields, names.purpose)?;
+        if names.purpose == Purpose::Ask {
+            names.gaps.add(gaps::of_result(fields));
         }
         // A person's list may have a `task_id` too, but no states.
         names.has_other_cells |=

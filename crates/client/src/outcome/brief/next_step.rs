@@ -8,7 +8,7 @@ use crate::outcome::lines::{self, CHECK_MISSED_NODES};
 use crate::outcome::steps::{
     Detail, end_of_hold, has_results_to_fetch, retry_silent_step, retry_step, steps, undos,
 };
-use crate::outcome::{Ending, JobRun, JobUse, Offer, majority};
+use crate::outcome::{Ending, JobRun, JobUse, Offer, Verdict, majority, offline};
 
 /// The text between a step's purpose and its command.
 const BEFORE_COMMAND: &str = ": antiphon ";
@@ -23,11 +23,15 @@ pub(super) fn lines(ending: &Ending<'_>) -> Vec<String> {
         JobUse::Run(run) => for_unnamed_job(run, ending),
         JobUse::None | JobUse::Exceptions(_) => None,
     };
-    for_job.unwrap_or_else(|| {
+    let mut lines = for_job.unwrap_or_else(|| {
         let has_missed = ending.shortfall.is_strict && !ending.shortfall.missed.nodes.is_empty();
         let for_nodes = has_missed.then(|| CHECK_MISSED_NODES.to_owned());
         Vec::from_iter(lines::advice_on_regions(ending).or(for_nodes))
-    })
+    });
+    // A node that is gone for good would keep every later change from exiting with 0.
+    let has_only_missed = ending.nodes == Verdict::Good && !ending.lacks_region_or_source();
+    lines.extend(offline::advice(ending.shortfall).filter(|_| has_only_missed));
+    lines
 }
 
 /// Returns the name by which `antiphon jobs` finds a job. A copy of its file has none.

@@ -19,11 +19,11 @@ async fn line_has_some_names_and_the_document_has_all() {
     site.lists.set(&["off.far.us"], Stopped);
     site.lists.set(&["web7"], Silent);
 
-    for line in ["ping -j", "req puppet disable -j"] {
+    for (line, code) in [("ping -j", 0), ("req puppet disable -j", 1)] {
         let ended = site.run(line, &[]).await;
         let first = many[..10].join(", ");
         let eu = format!("Missed in eu: {first} (not connected), web7 (silent), and 4 more");
-        assert_ends(&ended, 0, &format!("{eu}\nMissed in us: off.far.us (stopped)\n"));
+        assert_ends(&ended, code, &format!("{eu}\nMissed in us: off.far.us (stopped)\n"));
         assert_eq!(ended.json()["missed_nodes"]["eu"]["disconnected"], json!(many));
 
         let piped = run_with(&mut site.client(&[]).await, "find --nodes -", &ended.out).await;

@@ -89,3 +89,19 @@ async fn playbook_notices_the_region_that_the_output_of_a_command_lacks() {
     let allowed = site.run(&format!("{line} --allow-missing-regions us"), &[]).await;
     assert_eq!((allowed.code(), site.acted().len()), (0, 2), "{allowed:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn result_of_a_failed_command_selects_no_node_even_beside_a_good_one() {
+    let (site, _) = Site::listed(&["a", "b.far.us"]).await;
+    let good = site.run("req rpcutil ping -j", &[]).await.out;
+    let failed = antiphon_client::cli::failed_result("no broker");
+
+    for text in [format!("{good}{failed}"), format!("[{good}, {failed}]"), failed] {
+        let list = site.write("result.json", &text);
+        for option in ["--nodes", "--except"] {
+            let ended = site.enable(&format!("{option} {list}")).await;
+            super::assert_refused(&ended, 64, "a command that has failed: \"no broker\"");
+        }
+    }
+    assert!(site.acted().is_empty());
+}

@@ -64,7 +64,7 @@ async fn later_runs_name_a_failed_node() {
     let file = offered(&site.run(JOB, &[]).await).unwrap();
     assert_ends(
         &site.run(JOB, &[&file]).await,
-        0,
+        1,
         "have failed and will not get the request again: b\n",
     );
     assert_eq!(site.acted(), ["a.far.us", "b"]);
@@ -125,7 +125,7 @@ async fn monitoring_stores_no_job() {
 
     let ended = run(&mut site.client_with(profile, &site.environment(&[])).await, JOB).await;
 
-    assert_eq!((ended.code(), offered(&ended)), (0, None));
+    assert_eq!((ended.code(), offered(&ended)), (1, None));
     assert_eq!(site.jobs("-j").await.json()["jobs"], json!([]));
 }
 
@@ -136,7 +136,7 @@ async fn file_of_the_first_version_is_continued() {
     let file = site.write("old.job", &format!("{header}{{\"done\":[\"a.far.us\"]}}\n"));
 
     assert_eq!(site.run(JOB, &[&file]).await.code(), 2);
-    assert_ends(&site.run(JOB, &[&file]).await, 0, "will not get the request again: c\n");
+    assert_ends(&site.run(JOB, &[&file]).await, 1, "will not get the request again: c\n");
 
     fs::write(&file, format!("{header}{{\"done\":[\"a.far.us\"")).unwrap();
     assert_refused(&site.run(JOB, &[&file]).await, 64, "it ends before its first record");
