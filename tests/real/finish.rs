@@ -185,7 +185,7 @@ async fn request_task_and_playbook_are_finished_after_an_outage() {
     fleet.until_found(4, "region ap was not reached").await;
     let playbook = fleet.playbook("install", "{agents: [package], at_least: 4}", "eu", INSTALL);
     let playbook = as_advised(&playbook, &fleet.expect(&playbook, 2).await);
-    let jobs = [("req puppet disable".to_owned(), 2), (fleet.task(), 2), (playbook, 0)];
+    let jobs = [("req puppet disable".to_owned(), 2), (fleet.task(), 2), (playbook, 1)];
     let begin = async |(line, code): &(String, i32)| {
         let ended = fleet.expect(line, *code).await;
         println!("{line}\n{}{}", ended.out, ended.err);
@@ -199,7 +199,7 @@ async fn request_task_and_playbook_are_finished_after_an_outage() {
     fleet.fabric.whole().await;
     fleet.until_found(7, NOT_CONNECTED).await;
     for line in &lines {
-        let ended = fleet.expect(line, 0).await;
+        let ended = fleet.expect(line, 1).await;
         assert!(line.ends_with(&as_advised("", &ended)), "{ended:#?}");
     }
 
@@ -243,7 +243,7 @@ async fn playbook_is_finished_only_where_that_is_the_same_job() {
     set_hook("kill -9 $PPID");
     fleet.user.run_until_killed(&line).await;
     set_hook("");
-    let line = as_advised(&line, &fleet.expect("playbook resume", 0).await);
+    let line = as_advised(&line, &fleet.expect("playbook resume", 1).await);
 
     fleet.start_the_two().await;
     set_hook("kill -9 $PPID");

@@ -32,7 +32,7 @@ const MISSED: (Exit, &str) = (Warning, "with --strict, nodes were missed, or may
 /// The same for a command that can have a job.
 const UNFINISHED: (Exit, &str) = (
     Warning,
-    "nothing failed, but a change for all nodes has missed an offline one, the job is not finished (--job), or nodes may have been missed (--strict)",
+    "nothing failed, but a change has missed an offline node, a Puppet run is unconfirmed, the job is not finished (--job), or nodes may have been missed (--strict)",
 );
 
 /// The commands whose exit codes have a more specific meaning.

@@ -66,8 +66,8 @@ pub struct Args {
     /// gateways; in a new region, 25%]
     #[arg(long, value_name = "SHARE", value_parser = percent, help_heading = LATER, hide_short_help = true)]
     pub(crate) may_lose: Option<u8>,
-    /// How long an offline node still counts as missing for jobs and --strict, at most 30d [default
-    /// with --install: the same as the region's running gateways; in a new region, 1d]
+    /// How long an offline node still counts as missing, at most 30d [default
+    /// with --install: the same as the region's running gateways; in a new region, 7d, or 1d with --may-lose 100%]
     #[arg(long, value_name = "TIME", value_parser = super::known_for::parse, help_heading = LATER, hide_short_help = true)]
     pub(crate) known_for: Option<Duration>,
     /// Replace an existing file. With --install, discard earlier options and manual edits, but keep

@@ -85,7 +85,7 @@ async fn nodes_without_names_count_unless_their_region_may_be_missing() {
 #[tokio::test(start_paused = true)]
 async fn change_with_a_filter_names_the_node_on_standard_output() {
     let site = without_db().await;
-    for line in ["req puppet disable -C web", &site.playbook("{classes: [web]}", CHANGE)] {
+    for line in ["req puppet disable -C web", "req puppet disable -F role=web"] {
         let ended = site.run(line, &[]).await;
         assert!(ended.out.contains(MISSED) && ended.out.ends_with(RETIRE), "{ended:?}");
         assert!(ended.code() == 0 && !ended.err.contains("Missed"), "{ended:?}");
@@ -97,10 +97,9 @@ async fn change_with_a_filter_names_the_node_on_standard_output() {
 #[tokio::test(start_paused = true)]
 async fn result_for_a_program_has_no_further_line() {
     let site = without_db().await;
-    let playbook = format!("{} -j", site.playbook("{classes: [web]}", CHANGE));
     let requests =
         ["-j", "-o yaml", "--senders"].map(|it| format!("req puppet disable -C web {it}"));
-    for line in requests.iter().chain([&playbook]) {
+    for line in &requests {
         let ended = site.run(line, &[]).await;
         assert_ends(&ended, 0, MISSED);
         assert!(!ended.out.contains("Missed"), "{ended:?}");
