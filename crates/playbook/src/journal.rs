@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Action, AskId, Asked, Event, Name, Outcome, Playbook, Run, Setup};
+use crate::{Action, AskId, Asked, Event, Name, Outcome, Playbook, Purpose, Run, Setup};
 
 /// One line of a journal.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -129,6 +129,7 @@ pub fn replay(
     let (at, published, actions) = &mut replayed;
     // The latest request that the run has returned.
     let mut ordered: Vec<Asked> = Vec::new();
+    let mut last_sent = None;
     let mut failures = BTreeMap::new();
     for record in records {
         match record {
@@ -155,7 +156,12 @@ pub fn replay(
                     (expected.id, &expected.step, &expected.nodes)
                         == (asked.id, &asked.step, &asked.nodes)
                 };
+                let is_repeated = last_sent.replace(asked.id) == Some(asked.id);
                 if !ordered.iter().any(same) {
+                    // Until 0.10.0, `playbook undo` could send its first request again after it had ended.
+                    if is_repeated && asked.purpose == Purpose::Undo {
+                        continue;
+                    }
                     return Err(JournalError::Diverged {
                         journal: asked.step.clone(),
                         machine: ordered

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use antiphon_playbook::journal::{self, Record};
 use antiphon_playbook::{
     Action, Answer, AskId, Event, HERE, Name, NodeProgress, Purpose, Revision, Run,
 };
@@ -149,4 +150,21 @@ fn run_that_was_killed_in_a_wait_sends_its_undo_once() {
     let actions = run.handle(event, Duration::ZERO);
 
     assert!(matches!(&*actions, [Action::Ask(it)] if it.purpose == Purpose::Undo), "{actions:?}");
+}
+
+#[test]
+fn journal_in_which_0_10_0_has_sent_an_undo_twice_is_replayed() {
+    let text = playbook("batch: 1", "{name: drain, action: a.out, undo: {action: a.in}}", "");
+    let mut world = world(&text, |_| false);
+    let outcome = world.run();
+    let mut records = journal::read(&world.journal).unwrap();
+    let is_undo =
+        |it: &Record| matches!(it, Record::Asked(asked) if asked.purpose == Purpose::Undo);
+    let undo = records.iter().position(is_undo).unwrap();
+
+    // The copy follows the answer.
+    records.insert(undo + 2, records[undo].clone());
+
+    let replayed = journal::replay(world.playbook, world.setup, &records).unwrap();
+    assert_eq!(replayed.outcome(), Some(outcome));
 }
