@@ -148,6 +148,10 @@ pub(super) fn advice_on_regions(ending: &Ending<'_>) -> Option<String> {
 
 /// Names the nodes that stayed silent in earlier commands.
 fn silent_nodes(job: &Job) -> Option<String> {
+    // A paused or interrupted run has reserved its nodes as silent. A later line names that run.
+    if job.is_named_by_job_option() && !job.progress().runs.is_empty() {
+        return None;
+    }
     let nodes = names(job.other_nodes_in_state(State::Silent))?;
     Some(format!(
         "warning: check these nodes, which never replied and will not get the request again, because they may have run it: {nodes}"

@@ -3,7 +3,7 @@
 use antiphon_output::quoted;
 
 use super::rows;
-use crate::job::{Job, Progress, name_of_stored};
+use crate::job::{Job, Progress, State, name_of_stored};
 use crate::outcome::lines::{self, CHECK_MISSED_NODES};
 use crate::outcome::steps::{
     Detail, end_of_hold, has_results_to_fetch, retry_silent_step, retry_step, steps, undos,
@@ -78,9 +78,10 @@ fn for_unnamed_job(run: &JobRun<'_>, ending: &Ending<'_>) -> Option<Vec<String>>
     Some(retry.chain([purpose.to_owned(), option]).collect())
 }
 
-/// Returns true if a node has failed or was undone, apart from those on which Puppet is disabled.
+/// Returns true if a node has failed, was undone or was left midway, apart from those on which Puppet is disabled.
 fn has_failures(progress: &Progress) -> bool {
     progress.counts().failed > progress.disabled_nodes().count()
+        || progress.count(|state| state == State::Passed) > 0
 }
 
 /// Gives the command of a step its own row, if the terminal would otherwise break it and that costs no row.

@@ -43,7 +43,7 @@ impl Report {
     pub(crate) fn undone_groups(&self) -> Vec<NodeGroup> {
         let undone = self.midway.undone.iter().filter(|_| self.has_ended_early());
         let group = |(step, nodes): (&Name, &Vec<Name>)| {
-            NodeGroup::new(format!("undone after {step}, which stays in effect"), nodes)
+            NodeGroup::new(format!("undone early, after {step}"), nodes)
         };
         undone.filter_map(group).collect()
     }
