@@ -1,14 +1,14 @@
 //! Begins a job, or opens a stored one and checks that a command continues it.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use antiphon_playbook::{Revision, Rules};
+use antiphon_playbook::Rules;
 use antiphon_wire::Version;
 
-use super::file::{JobFile, read_header};
-use super::folder::{has_chosen_name, is_stored, or_unknown};
+use super::file::JobFile;
+use super::folder::{has_chosen_name, or_unknown};
 use super::header::{Header, InputsDigest, User};
 use super::record::Record;
 use super::results::Unsaved;
@@ -60,17 +60,6 @@ impl JobSettings {
 
     pub(crate) fn options(&self) -> &Options {
         &self.environment.options
-    }
-
-    /// Returns the file of the job that `--job` or `--except` names, and the rules by which it began. Returns
-    /// `None` if there is no such job yet, or if opening it is going to fail.
-    pub(crate) fn stored_job(&self) -> Option<(PathBuf, Revision)> {
-        let file = match &self.options().job {
-            Some(name) => self.folder.as_ref()?.path(&name.parse().ok()?),
-            None => self.options().except.iter().find(|path| is_stored(path))?.clone(),
-        };
-        let revision = read_header(&file)?.definition().and_then(|definition| definition.revision);
-        Some((file, revision.unwrap_or(Revision::V0_10)))
     }
 
     pub(crate) fn folder(&self) -> Result<&Folder, JobError> {
