@@ -15,6 +15,7 @@ mod federated;
 mod finish;
 mod guide;
 mod hostile;
+mod hub;
 mod interest;
 mod lab;
 mod lasting_halts;

@@ -134,21 +134,42 @@ async fn top(fabric: &Fabric) -> String {
 async fn console(fabric: &Fabric) -> String {
     let mut command = Command::new(program());
     command.args(["console", "--no-open", "--port", "0", "--lab", "lab"]);
-    command.current_dir(fabric.folder()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let mut console = command.kill_on_drop(true).spawn().unwrap();
-    let mut lines = BufReader::new(console.stdout.take().unwrap()).lines();
-    let reading = async {
-        let url = lines.next_line().await.unwrap().unwrap();
+    command.current_dir(fabric.folder());
+    Console::start(command).await.page("/").await
+}
+
+/// A running `antiphon console`. It ends when this is dropped.
+pub(super) struct Console {
+    host: String,
+    token: String,
+    _process: tokio::process::Child,
+}
+
+impl Console {
+    pub(super) async fn start(mut command: Command) -> Self {
+        command.stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut process = command.kill_on_drop(true).spawn().unwrap();
+        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
+        let url = timeout(PATIENCE, lines.next_line()).await.unwrap().unwrap().unwrap();
         let (host, token) = url.trim_start_matches("http://").split_once("/?token=").unwrap();
+        Self { host: host.to_owned(), token: token.to_owned(), _process: process }
+    }
+
+    /// Returns the response for a path.
+    pub(super) async fn page(&self, path: &str) -> String {
+        let Self { host, token, .. } = self;
         let (_, port) = host.rsplit_once(':').unwrap();
-        let request =
-            format!("GET / HTTP/1.0\r\nHost: {host}\r\nCookie: antiphon-{port}={token}\r\n\r\n");
-        let (mut stream, mut page) = (TcpStream::connect(host).await.unwrap(), String::new());
-        stream.write_all(request.as_bytes()).await.unwrap();
-        stream.read_to_string(&mut page).await.unwrap();
-        page
-    };
-    timeout(PATIENCE, reading).await.unwrap()
+        let request = format!(
+            "GET {path} HTTP/1.0\r\nHost: {host}\r\nCookie: antiphon-{port}={token}\r\n\r\n"
+        );
+        let reading = async {
+            let (mut stream, mut page) = (TcpStream::connect(host).await.unwrap(), String::new());
+            stream.write_all(request.as_bytes()).await.unwrap();
+            stream.read_to_string(&mut page).await.unwrap();
+            page
+        };
+        timeout(PATIENCE, reading).await.unwrap()
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
