@@ -4,8 +4,8 @@
 mod balancer;
 mod examples;
 mod hook;
-mod older_run;
 mod piped;
+mod resumed;
 mod upgrade;
 
 use std::os::unix::fs::PermissionsExt as _;

@@ -373,6 +373,8 @@ impl Running {
         if let Some(source) = tasks {
             driver.set_tasks(source);
         }
+        // Only `playbook undo` takes over a run that has ended.
+        let had_ended = driver.run().is_done();
         session.client.job = job;
         let driven = driver.drive(session.client, screen, first(taken)).await;
         let mut job = std::mem::take(&mut session.client.job);
@@ -397,7 +399,10 @@ impl Running {
         omitted.can_be_finished |=
             finish::is_repeatable(&playbook) && !report.went_offline.is_empty();
         let ended = Ended { report: &report, omitted, result };
-        finish::conclude(job, ended, session)
+        let exit = finish::conclude(job, ended, session)?;
+        // A resumed run may have no job that would know these nodes.
+        let is_unconfirmed = !had_ended && !report.unconfirmed.is_empty();
+        Ok(if exit == Exit::Good && is_unconfirmed { Exit::Warning } else { exit })
     }
 }
 
