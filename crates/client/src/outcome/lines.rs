@@ -160,6 +160,11 @@ fn silent_nodes(job: &Job) -> Option<String> {
 
 /// Names the nodes whose success earlier commands could not confirm.
 pub(super) fn unconfirmed_nodes(job: &Job) -> Option<String> {
+    // The warning about the command's own nodes has the explanation already.
+    if job.has_new_unconfirmed_nodes() {
+        let nodes = names(job.earlier_unconfirmed_nodes())?;
+        return Some(format!("warning: earlier runs are unconfirmed too: {nodes}"));
+    }
     let nodes: Vec<_> = job.earlier_unconfirmed_nodes().map(|node| (node.as_str(), None)).collect();
     Some(format!("warning: {}", missing_logs_warning(&nodes)?))
 }
