@@ -6,6 +6,8 @@ use antiphon_text::printable::cut;
 
 /// The beginnings of the errors of apt, dpkg, dnf and rpm.
 const ERROR_BEGINNINGS: [&str; 4] = ["E: ", "dpkg: error", "Error", "error:"];
+/// The line above dpkg's list of failed packages, which adds nothing to their errors.
+const SUMMARY: &str = "Errors were encountered while processing:";
 /// The line above the dependencies that apt cannot install. Its error does not name them.
 const UNMET_DEPENDENCIES: &str = "The following packages have unmet dependencies:";
 /// The words with which dpkg reports that a script of the package has failed.
@@ -36,7 +38,7 @@ pub fn package_error(output: &str) -> Option<String> {
 }
 
 pub(crate) fn is_error(line: &str) -> bool {
-    ERROR_BEGINNINGS.iter().any(|start| line.starts_with(start))
+    line != SUMMARY && ERROR_BEGINNINGS.iter().any(|start| line.starts_with(start))
 }
 
 fn is_indented(line: &str) -> bool {
