@@ -35,8 +35,8 @@ pub use drive::{DriveError, Driver, Question, Taken, Watcher};
 pub use inputs::{OriginError, find_inputs};
 pub use page::page;
 pub use report::{Answered, Report, Requested, State, Told};
-pub(crate) use store::Omitted;
 pub use store::{Begun, Folder, Journal, Lock, Store, StoreError, Way};
+pub(crate) use store::{Omitted, RunOverview};
 pub use task::{check_tasks, has_tasks};
 pub(crate) use warnings::warnings;
 

@@ -11,7 +11,7 @@ use antiphon_playbook::{
     Revision, Verdict,
 };
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub(super) use self::left_behind::NodeGroup;
@@ -115,7 +115,7 @@ pub struct Report {
 }
 
 /// The state of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
     /// A process executes the run.
@@ -186,9 +186,10 @@ pub struct Told {
 }
 
 impl State {
-    /// Returns a short name for the state.
-    pub fn word(self) -> &'static str {
+    /// Returns a short name for the state. A run that has `skipped` nodes is not called good.
+    pub(crate) fn word(self, skipped: usize) -> &'static str {
         match self {
+            Self::Good if skipped > 0 => "partial",
             Self::Running => "running",
             Self::Interrupted => "interrupted",
             Self::Good => "good",
@@ -281,13 +282,9 @@ impl Report {
         }
     }
 
-    /// Returns a short name for the state. A run that skipped nodes is not called good.
+    /// Returns a short name for the state.
     pub fn state_word(&self) -> &'static str {
-        if self.state == State::Good && !self.skipped.is_empty() {
-            "partial"
-        } else {
-            self.state.word()
-        }
+        self.state.word(self.skipped.len())
     }
 
     /// Returns true if a request was made to nodes, or to a program on their behalf.

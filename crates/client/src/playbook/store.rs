@@ -1,5 +1,7 @@
 //! Stores runs in `$XDG_STATE_HOME/antiphon/playbooks/<run>/`, readable only by their user.
 
+mod overview;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write as _};
@@ -12,6 +14,7 @@ use antiphon_playbook::{Name, Setup};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::overview::RunOverview;
 use crate::environment::Environment;
 use crate::fabric::MissingRegion;
 use crate::shortfall::Shortfall;
@@ -21,7 +24,7 @@ const ENDED_MAX: usize = 200;
 /// The maximum number of older runs to keep because they have steps left to undo.
 const NOT_UNDONE_MAX: usize = 200;
 
-/// The file of a run whose start time is not later than that of the run before it.
+/// The file with the position of a run among all, so that they can be sorted without reading their nodes.
 const RANK: &str = "rank";
 
 /// The maximum number of attempts to lock a journal.
@@ -229,12 +232,11 @@ impl Store {
     ) -> Result<Folder, StoreError> {
         self.remove_old();
         let folder = self.folder(&begun.setup.id);
-        let latest = self.list().unwrap_or_default().first().map(|(run, begun)| run.rank(begun));
+        let latest = self.list().unwrap_or_default().first().and_then(Folder::rank);
         make_folder(&folder.path)?;
         // Commands act on the latest run by default, so the order must not depend on the clock.
-        if let Some(latest) = latest.filter(|latest| *latest >= begun.at_ms) {
-            write(&folder.path.join(RANK), latest.saturating_add(1).to_string().as_bytes())?;
-        }
+        let rank = latest.map_or(0, |latest| latest.saturating_add(1)).max(begun.at_ms);
+        write(&folder.path.join(RANK), rank.to_string().as_bytes())?;
         write(&folder.path.join("playbook.yaml"), text.as_bytes())?;
         let path = folder.path.join("run.json");
         let json = serde_json::to_vec(&Start { begun, omitted })
@@ -247,7 +249,7 @@ impl Store {
     ///
     /// # Errors
     /// Returns an error if the folder cannot be read. Folders that contain no run are ignored.
-    pub fn list(&self) -> Result<Vec<(Folder, Begun)>, StoreError> {
+    pub fn list(&self) -> Result<Vec<Folder>, StoreError> {
         let path = self.runs();
         let entries = match fs::read_dir(&path) {
             Ok(entries) => entries,
@@ -257,28 +259,33 @@ impl Store {
         let folder = |entry: io::Result<fs::DirEntry>| {
             let entry = entry.ok()?;
             let folder = Folder { path: entry.path(), id: entry.file_name().into_string().ok()? };
-            let begun = folder.begun().ok()?;
-            Some((folder, begun))
+            Some((folder.rank()?, folder))
         };
         let mut runs: Vec<_> = entries.filter_map(folder).collect();
-        runs.sort_by_cached_key(|(folder, begun)| std::cmp::Reverse(folder.rank(begun)));
-        Ok(runs)
+        runs.sort_by_key(|(rank, _)| std::cmp::Reverse(*rank));
+        Ok(runs.into_iter().map(|(_, folder)| folder).collect())
     }
 
     /// Returns the run with this name, or the only run whose name starts with it. Without a name,
     /// returns the latest run.
     pub fn find(&self, name: Option<&str>) -> Result<(Folder, Begun), StoreError> {
+        let folder = self.find_folder(name)?;
+        let begun = folder.begun()?;
+        Ok((folder, begun))
+    }
+
+    fn find_folder(&self, name: Option<&str>) -> Result<Folder, StoreError> {
         let mut runs = self.list()?;
         let Some(name) = name else { return runs.into_iter().next().ok_or(StoreError::None) };
-        if let Some(exact) = runs.iter().position(|(folder, _)| folder.id == name) {
+        if let Some(exact) = runs.iter().position(|folder| folder.id == name) {
             return Ok(runs.swap_remove(exact));
         }
-        runs.retain(|(folder, _)| folder.id.starts_with(name));
+        runs.retain(|folder| folder.id.starts_with(name));
         match runs.len() {
             0 => Err(StoreError::Unknown { name: name.to_owned() }),
             1 => Ok(runs.swap_remove(0)),
             _ => {
-                let runs = runs.into_iter().map(|(folder, _)| folder.id).collect();
+                let runs = runs.into_iter().map(|folder| folder.id).collect();
                 Err(StoreError::Ambiguous { name: name.to_owned(), runs })
             }
         }
@@ -305,7 +312,7 @@ impl Store {
     /// Removes old runs. Ignores errors, because old runs do no harm.
     fn remove_old(&self) {
         let ended = |folder: &Folder| folder.path.join("report.json").exists();
-        let runs = self.list().unwrap_or_default().into_iter().map(|(folder, _)| folder);
+        let runs = self.list().unwrap_or_default().into_iter();
         let mut spared = 0;
         for folder in runs.filter(ended).skip(ENDED_MAX) {
             if spared < NOT_UNDONE_MAX && folder.has_steps_to_undo() {
@@ -333,10 +340,21 @@ impl Folder {
         serde_json::from_str::<Report>(&text).is_ok_and(|report| !report.left.is_empty())
     }
 
-    /// Returns a number that is higher for each later run.
-    fn rank(&self, begun: &Begun) -> u64 {
-        let stored = fs::read_to_string(self.path.join(RANK)).ok();
-        stored.and_then(|text| text.parse().ok()).unwrap_or(begun.at_ms)
+    /// Returns a number that is higher for each later run. Returns `None` if the folder has no run.
+    fn rank(&self) -> Option<u64> {
+        /// The part of [`Begun`] that does not grow with the nodes.
+        #[derive(Deserialize)]
+        struct StartTime {
+            at_ms: u64,
+        }
+        let path = self.path.join(RANK);
+        let stored = fs::read_to_string(&path).ok().and_then(|text| text.parse().ok());
+        stored.filter(|_| self.path.join("run.json").exists()).or_else(|| {
+            // Earlier releases stored a rank only if it differed from the start time.
+            let StartTime { at_ms } = self.read_start().ok()?;
+            write(&path, at_ms.to_string().as_bytes()).ok();
+            Some(at_ms)
+        })
     }
 
     /// Returns the data with which the run started.

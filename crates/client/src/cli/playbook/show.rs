@@ -21,7 +21,8 @@ use crate::console::Console;
 use crate::environment::Environment;
 use crate::last_lines::LastLines;
 use crate::playbook::{
-    Folder, Outcome, Report, State, Store, Verdict as Ended, page, some_nodes, unfinished_nodes,
+    Folder, Outcome, Report, RunOverview, State, Store, Verdict as Ended, page, some_nodes,
+    unfinished_nodes,
 };
 
 /// The maximum number of failed nodes to name in a summary. `-o json` contains all.
@@ -86,15 +87,16 @@ impl ListRunsArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Verdict, PlaybookError> {
-        let mut reports = Vec::new();
-        for (folder, begun) in Store::of(environment)?.list()? {
-            match stored_playbook(&folder).and_then(|playbook| report(&folder, &begun, &playbook)) {
-                Ok(report) => reports.push(report),
+        let mut runs = Vec::new();
+        for folder in Store::of(environment)?.list()? {
+            match folder.overview(|| report(&folder, &folder.begun()?, &stored_playbook(&folder)?))
+            {
+                Ok(overview) => runs.push((folder.id, overview)),
                 Err(error) => error.lines().iter().for_each(|line| console.warn(line)),
             }
         }
         if self.format.is_document() {
-            let document = RunsDocument { runs: reports.iter().map(row).collect() };
+            let document = RunsDocument { runs: runs.iter().map(row).collect() };
             console.print(&self.format.write(&sorted(&document), 2))?;
             return Ok(Verdict::Good);
         }
@@ -104,20 +106,21 @@ impl ListRunsArgs {
             Column::numbers("DURATION"),
             Column::words("STATE"),
         ];
-        let table = Table::new(columns).with_rows(reports.iter().map(cells));
+        let table = Table::new(columns).with_rows(runs.iter().map(cells));
         console.print(&render::table(&table, console.style.screen()))?;
         Ok(Verdict::Good)
     }
 }
 
-fn cells(report: &Report) -> Vec<Cell> {
-    let took = clock(Duration::from_millis(report.took_ms));
-    let (run, begun, state) = (report.run.as_str(), report.begun.as_str(), report.state_word());
-    vec![run.into(), begun.into(), took.into(), state.into()]
+fn cells((run, overview): &(String, RunOverview)) -> Vec<Cell> {
+    let took = clock(Duration::from_millis(overview.took_ms));
+    let state = overview.state.word(overview.skipped);
+    vec![run.as_str().into(), overview.begun.as_str().into(), took.into(), state.into()]
 }
 
-fn row(Report { run, playbook, begun, took_ms, state, skipped, .. }: &Report) -> ListedRun<'_> {
-    ListedRun { run, playbook, begun, took_ms: *took_ms, state: *state, skipped: skipped.len() }
+fn row((run, overview): &(String, RunOverview)) -> ListedRun<'_> {
+    let RunOverview { ref playbook, ref begun, took_ms, state, skipped, .. } = *overview;
+    ListedRun { run, playbook, begun, took_ms, state, skipped }
 }
 
 impl ShowRunArgs {
@@ -302,6 +305,7 @@ pub(super) fn conclude(
     console: &mut Console,
 ) -> Result<Verdict, PlaybookError> {
     folder.write_report(&json(report, 2))?;
+    folder.store_overview(report);
     print_summary(report, format, console)?;
     Ok(match outcome.verdict {
         Ended::Good if report.skipped.is_empty() => Verdict::Good,
