@@ -68,14 +68,15 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
         }
     }
     let step = next_step::lines(ending);
-    let failure_rows = |status: &[String]| {
-        ROWS_MAX.saturating_sub(rows(status) + rows(&step) + usize::from(unreached.count() > 0))
-    };
+    let fixed = rows(&step) + rows(&unreached.lines(1, ending));
+    let failure_rows = |status: &[String]| ROWS_MAX.saturating_sub(rows(status) + fixed);
     let wanted = if ending.failure.is_some() { FAILURE_ROWS_WANTED } else { 0 };
     if let Some(longer) = with_details(&status, ending).filter(|it| failure_rows(it) >= wanted) {
         status = longer;
     }
-    let room = failure_rows(&status).clamp(1, FAILURE_ROWS_MAX);
+    // Many names exceed the rows in any case, and must not also cut the failure short.
+    let least = if fixed + rows(&status) >= ROWS_MAX { FAILURE_ROWS_WANTED } else { 1 };
+    let room = failure_rows(&status).clamp(least, FAILURE_ROWS_MAX);
     let failure = Vec::from_iter(ending.failure.iter().map(|it| it.line_within(room * COLUMNS)));
     let free = ROWS_MAX.saturating_sub(rows(&failure) + rows(&status) + rows(&step));
     [warnings(ending), failure, unreached.lines(free, ending), status, step].concat()

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use antiphon_errors::Exit;
 use antiphon_output::quoted;
-use antiphon_playbook::{NodeSet, NodeSource};
+use antiphon_playbook::{HERE, NodeSet, NodeSource};
 use antiphon_wire::Identity;
 use serde_json::json;
 
@@ -259,6 +259,12 @@ pub(super) fn conclude(
     };
     let offer = if needs_rerun { Offer::Always } else { Offer::IfWatched };
     let run = Run { offer, is_playbook: true };
+    let last_lines = report.last_lines();
+    for (node, why) in report.failed.iter().filter(|(node, _)| &***node != HERE) {
+        let reason = last_lines.get(&**node).map_or_else(|| why.clone(), |it| it.summary_with(why));
+        session.failures.insert(node.to_string(), reason);
+    }
+    session.offline.extend(report.skipped.iter().map(ToString::to_string));
     let exit = end::with_job(result, &omitted.shortfall(), job, run, session)?;
     // The job is finished if the run has stopped or failed after the last step of its last node.
     Ok(if report.state == State::Failed { Exit::Problem } else { exit })

@@ -16,7 +16,9 @@ pub(super) fn fold(nodes: &BTreeSet<&str>, unnamed: u64, wanted: usize, limit: u
     }
     let domain = common_domain(nodes.iter().copied());
     let ranges = Ranges::of(nodes.iter().map(|name| name.strip_suffix(domain).unwrap_or(name)));
-    let room = limit.saturating_sub(MORE_WIDTH);
+    let needed: usize = ranges.words(limit).map(|word| word.text.len() + 1).sum();
+    let room =
+        if unnamed == 0 && needed <= limit { limit } else { limit.saturating_sub(MORE_WIDTH) };
     let (mut words, mut width) = (Vec::new(), 0);
     let mut omitted = unnamed.saturating_add(nodes.len() as u64);
     for word in ranges.words(room) {
@@ -39,7 +41,7 @@ mod tests {
     fn names_are_shortened_and_then_counted() {
         let nodes = ["db1.a.net", "db2.a.net", "db3.a.net", "mail.a.net", "proxy.a.net"].into();
         assert!(fold(&nodes, 0, 80, 80).starts_with("db1.a.net, db2.a.net, "));
-        assert_eq!(fold(&nodes, 0, 40, 40), "db[1-3] mail proxy");
+        assert_eq!(fold(&nodes, 0, 20, 20), "db[1-3] mail proxy");
         assert_eq!(fold(&nodes, 2, 22, 22), "db[1-3] +4 more");
     }
 }

@@ -60,6 +60,10 @@ fn for_named_job(job: &Job, ending: &Ending<'_>) -> Option<String> {
 fn for_unnamed_job(run: &JobRun<'_>, ending: &Ending<'_>) -> Option<Vec<String>> {
     let progress = run.job.progress();
     let retry = stored_name(run.job).and_then(|name| {
+        if has_failures(progress) && !run.run.is_playbook {
+            // The usual text would not fit on one row with a generated name.
+            return Some(format!("To retry the failed nodes: antiphon jobs retry {name}"));
+        }
         if has_failures(progress) {
             return retry_step(&name, progress);
         }
@@ -68,14 +72,19 @@ fn for_unnamed_job(run: &JobRun<'_>, ending: &Ending<'_>) -> Option<Vec<String>>
     });
     let can_retry = retry.is_some() && run.run.offer != Offer::Never && !run.run.is_playbook;
     let file = lines::file_to_offer(run, ending).or(run.job.path().filter(|_| can_retry))?;
-    let purpose = if retry.is_some() {
-        "Then, to skip the nodes that are done, rerun the original command with:"
-    } else {
-        "To finish later without repeating the action, rerun the original command with:"
-    };
-    let option = format!("  --except {}", quoted(&file.to_string_lossy()));
-    let retry = retry.into_iter().flat_map(with_command_apart);
-    Some(retry.chain([purpose.to_owned(), option]).collect())
+    let option = format!("--except {}", quoted(&file.to_string_lossy()));
+    Some(match retry {
+        Some(retry) => {
+            let rerun =
+                format!("Then, to skip the nodes that are done, rerun this command with {option}");
+            [with_command_apart(retry), vec![rerun]].concat()
+        }
+        None => vec![
+            "To finish later without repeating the action, rerun the original command with:"
+                .to_owned(),
+            format!("  {option}"),
+        ],
+    })
 }
 
 /// Returns true if a node has failed, was undone or was left midway, apart from those on which Puppet is disabled.

@@ -63,10 +63,7 @@ async fn command_without_a_job_names_all_missed_nodes() {
 
     let (text, _) = closing(&ended);
     assert!(text.contains("Missed 30 nodes: db[000,003,") && text.contains(",087]\n"), "{text}");
-    assert!(
-        text.contains("59 done, 1 failed, 30 missed") && text.contains("  --except "),
-        "{text}"
-    );
+    assert!(text.contains("59 done, 1 failed, 30 missed") && text.contains(" --except "), "{text}");
 }
 
 #[tokio::test(start_paused = true)]
