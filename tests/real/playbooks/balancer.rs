@@ -1,6 +1,7 @@
 //! The manual's playbook for a load balancer, with a real HAProxy in front of four servers under load.
 
 mod farm;
+mod signals;
 
 use std::process::Stdio;
 

@@ -25,7 +25,7 @@ const WORK: Duration = Duration::from_millis(200);
 const SYSTEMCTL: &str = r#"cd "$(dirname "$0")"
 [ "$1" = restart ] || exec printf 'LoadState=loaded\nActiveState=active\n'
 touch down; echo >> restarts
-(sleep 3; [ -e broken ] || rm -f down) > /dev/null 2>&1 &"#;
+(sleep 1; [ -e fast ] || sleep 2; [ -e broken ] || rm -f down) > /dev/null 2>&1 &"#;
 
 pub(super) struct Farm {
     _tasks: JoinSet<()>,
@@ -83,6 +83,13 @@ impl Farm {
 
     pub(super) fn break_at_restart(&self, node: &str) {
         fs::write(self.folder().join(node).join("broken"), "").unwrap();
+    }
+
+    /// Lets each server be down for one second instead of three.
+    pub(super) fn restart_faster(&self) {
+        for node in NODES {
+            fs::write(self.folder().join(node).join("fast"), "").unwrap();
+        }
     }
 
     pub(super) fn restarts(&self) -> [usize; 4] {
