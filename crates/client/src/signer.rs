@@ -3,7 +3,7 @@
 mod error;
 mod remote;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use antiphon_identity::Credentials;
@@ -17,6 +17,7 @@ pub use error::{SignError, SignerError};
 use remote::Remote;
 
 use crate::config::{Config, Profile, Security};
+use crate::error::one_line;
 
 /// The signer of one caller. It converts requests to secure requests.
 pub struct Signer {
@@ -29,7 +30,7 @@ enum Key {
     /// The credentials for protocol v1. There is no key if an AAA service signs.
     X509 { key: Option<Arc<SigningKey>>, pubcert: String },
     /// The credentials for protocol v2.
-    Jwt { seed: Seed, token: String },
+    Jwt { seed: Seed, token: String, token_file: PathBuf },
 }
 
 impl Signer {
@@ -79,10 +80,10 @@ impl Signer {
     pub async fn secure(&self, request: &[u8]) -> Result<Bytes, SignError> {
         if let Some(remote) = &self.remote {
             let own_token = match &self.key {
-                Key::Jwt { token, .. } => Some(token.as_str()),
+                Key::Jwt { token_file, .. } => Some(renewed_token(token_file, &self.caller)?),
                 Key::X509 { .. } => None,
             };
-            return remote.sign(request, own_token).await;
+            return remote.sign(request, own_token.as_deref()).await;
         }
         let secure = match &self.key {
             Key::X509 { key, pubcert } => {
@@ -94,7 +95,7 @@ impl Signer {
                 let signature = signature.map_err(|error| SignError::Key(error.to_string()))?;
                 NewSecureRequest::X509 { request, signature: &signature, pubcert }.encode()
             }
-            Key::Jwt { seed, token } => {
+            Key::Jwt { seed, token, .. } => {
                 let signature = seed.sign(request);
                 NewSecureRequest::Jwt {
                     request,
@@ -140,7 +141,7 @@ fn own_jwt(token: &Path, seed: &Path) -> Result<(CallerId, Key), SignerError> {
         let (token, seed) = (token.to_owned(), seed.to_owned());
         return Err(SignerError::SeedMismatch { token, seed });
     }
-    Ok((caller, Key::Jwt { seed: key, token: text }))
+    Ok((caller, Key::Jwt { seed: key, token: text, token_file: token.to_owned() }))
 }
 
 /// Reads a caller's token. Returns the caller id, the token, and the public key in hexadecimal.
@@ -153,6 +154,18 @@ fn read_token(path: &Path) -> Result<(CallerId, String, String), SignerError> {
     };
     let caller = caller_id(&claims.callerid, path)?;
     Ok((caller, text, claims.standard.public_key.to_lowercase()))
+}
+
+/// Reads a token again, which must still belong to the same caller.
+fn renewed_token(path: &Path, caller: &CallerId) -> Result<String, SignError> {
+    let (owner, token, _) = read_token(path).map_err(|error| SignError::Key(one_line(&error)))?;
+    if owner != *caller {
+        let path = path.display();
+        return Err(SignError::Key(format!(
+            "token {path} now belongs to {owner}, not to {caller}"
+        )));
+    }
+    Ok(token)
 }
 
 fn caller_id(text: &str, path: &Path) -> Result<CallerId, SignerError> {

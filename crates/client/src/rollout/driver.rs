@@ -2,6 +2,7 @@
 
 mod denials;
 mod rate;
+mod refusal;
 mod requests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -14,6 +15,7 @@ use antiphon_wire::{Collective, Identity};
 use tokio::time::Instant;
 
 use self::denials::DeniedPolls;
+use self::refusal::is_refusal;
 use self::requests::{OpenRequest, Purpose};
 use super::result::ResultKind;
 use super::window::{Change, EarlierStart, Window};
@@ -70,10 +72,12 @@ pub(crate) struct Driver<'a> {
     denied_polls: DeniedPolls,
     /// The nodes whose start a gateway has dropped.
     denied: BTreeSet<Identity>,
-    /// The end of the wait for acceptances, once the user has interrupted the command.
+    /// The end of the wait for acceptances, once the user has interrupted the command, or a signing service
+    /// has refused a request.
     interrupted_until: Option<Duration>,
     warnings: Vec<String>,
-    /// The first error. It ends the starts, but the nodes at work are still followed.
+    /// The first error, or a later refusal. It ends the starts. Except after a refusal, the nodes at work are
+    /// still followed.
     error: Option<ExchangeError>,
     /// True after a second error, which ends the rollout at once.
     is_broken: bool,
@@ -177,10 +181,14 @@ impl<'a> Driver<'a> {
     /// Sends the requests that are due, and collects replies for a moment. The caller must store the changes
     /// before the next step, which may start further nodes because of them.
     pub(crate) async fn step(&mut self, client: &mut Client) -> Step {
-        if let Err(error) = self.exchange(client).await {
-            self.window.close();
-            self.is_broken = self.error.is_some();
-            self.error.get_or_insert(error);
+        match self.exchange(client).await {
+            Ok(()) => {}
+            Err(error) if is_refusal(&error) => self.on_refusal(error),
+            Err(error) => {
+                self.window.close();
+                self.is_broken = self.error.is_some();
+                self.error.get_or_insert(error);
+            }
         }
         self.choose_starts(client);
         self.warnings.extend(self.rate.take_warnings());
@@ -230,10 +238,10 @@ impl<'a> Driver<'a> {
         if client.stop.is_cancelled() {
             self.window.close();
             self.interrupted_until.get_or_insert(self.now() + ACCEPTANCE_WAIT);
-        } else {
+        } else if !self.error.as_ref().is_some_and(is_refusal) {
             self.start_nodes(client).await?;
             self.send_pings(client).await?;
-            self.send_polls(client).await;
+            self.send_polls(client).await?;
         }
         let until = Instant::now() + STEP;
         self.listen(until, client).await?;
@@ -308,21 +316,25 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    async fn send_polls(&mut self, client: &mut Client) {
+    async fn send_polls(&mut self, client: &mut Client) -> Result<(), ExchangeError> {
         let now = self.now();
         let polls = self.window.take_polls(now, |node| self.rate.admit(node, client));
         for (poll, nodes) in polls {
             for (collective, nodes) in self.by_collective(nodes) {
                 let purpose = Purpose::Poll(poll.clone());
                 let sent = self.send(purpose, collective, &nodes, now, client).await;
-                // The work continues while the broker or a signing service is away, so that is a lost poll.
                 let Err(error) = sent else { continue };
+                if is_refusal(&error) {
+                    return Err(error);
+                }
+                // The work continues while the broker or a signing service is away, so that is a lost poll.
                 let what_happened = format!("could not be sent: {}", one_line(&error));
                 for node in &nodes {
                     self.window.on_lost_poll(node, &what_happened, now, self.now());
                 }
             }
         }
+        Ok(())
     }
 
     fn by_collective(&self, nodes: Vec<Identity>) -> BTreeMap<&'a Collective, Vec<Identity>> {

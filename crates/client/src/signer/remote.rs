@@ -1,7 +1,10 @@
 //! Signs requests by an AAA service over HTTP. The client identifies itself with a token, and the
 //! service signs with its own key.
+//!
+//! A token may expire sooner than a rollout ends. So the files are read for each signature, and a new
+//! login in another terminal takes effect at once.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +12,7 @@ use antiphon_https::{Client, Request, TimeLimit, Uri};
 use antiphon_identity::tls::{BrokerTls, broker_client_config};
 use antiphon_identity::v2::Seed;
 use antiphon_identity::{Credentials, TrustBundle};
+use antiphon_wire::CallerId;
 use bytes::Bytes;
 use data_encoding::{BASE64, HEXLOWER};
 use rustls::ClientConfig;
@@ -16,19 +20,24 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::error::{SignError, SignerError};
-use super::read_token;
+use super::{read_token, renewed_token};
 use crate::config::{Config, RemoteSigner, TlsFiles};
+use crate::error::one_line;
 
 /// The timeout for one signature.
 const TIMEOUT: TimeLimit = TimeLimit::Whole(Duration::from_secs(10));
 /// The maximum size of a response.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
+/// "Request Timeout" and "Too Many Requests".
+const PASSING_STATUSES: [u16; 2] = [408, 429];
 
 /// The AAA service, and the credentials for it.
 pub(super) struct Remote {
     url: Uri,
-    token: String,
-    seed: Option<Seed>,
+    token: PathBuf,
+    seed: Option<PathBuf>,
+    /// The caller of the first token. A token of another caller must not continue the same command.
+    caller: CallerId,
     http: Client,
 }
 
@@ -49,7 +58,7 @@ struct Answer {
 }
 
 impl Remote {
-    /// Reads the token, the seed and the CA certificates.
+    /// Checks the token and the seed, and reads the CA certificates.
     pub(super) fn new(
         config: &RemoteSigner,
         client: &Config,
@@ -72,9 +81,10 @@ impl Remote {
         if url.host().is_none() {
             return Err(wrong("the URL has no host".to_owned()));
         }
-        let (_, token, _) = read_token(&config.token)?;
-        let seed = config.seed.as_deref().map(Seed::from_file).transpose()?;
-        Ok(Self { url, token, seed, http: Client::new(tls.map(Arc::new)) })
+        let (caller, ..) = read_token(&config.token)?;
+        config.seed.as_deref().map(Seed::from_file).transpose()?;
+        let (token, seed) = (config.token.clone(), config.seed.clone());
+        Ok(Self { url, token, seed, caller, http: Client::new(tls.map(Arc::new)) })
     }
 
     /// Has the service sign a request in JSON. In protocol v2 the response must name its signer.
@@ -84,10 +94,12 @@ impl Remote {
         request: &[u8],
         own_token: Option<&str>,
     ) -> Result<Bytes, SignError> {
+        let seed = self.seed.as_deref().map(Seed::from_file).transpose();
+        let seed = seed.map_err(|error| SignError::Key(one_line(&error)))?;
         let ask = Ask {
-            token: &self.token,
+            token: &renewed_token(&self.token, &self.caller)?,
             request: BASE64.encode(request),
-            signature: self.seed.as_ref().map(|seed| HEXLOWER.encode(&seed.sign(request))),
+            signature: seed.map(|seed| HEXLOWER.encode(&seed.sign(request))),
         };
         let body = serde_json::to_vec(&ask).map_err(|error| self.unreachable(error))?;
         let answer: Answer = serde_json::from_slice(&self.post(body).await?)
@@ -121,11 +133,20 @@ impl Remote {
             .map_err(|error| self.unreachable(error))?;
         let answer = self.http.send(request, TIMEOUT).await;
         let answer = answer.map_err(|error| self.unreachable(error))?;
-        if !answer.status().is_success() {
-            return Err(self.refused(format!("HTTP status {}", answer.status())));
-        }
+        let status = answer.status();
         let body = answer.into_body().collect(ANSWER_BYTES_MAX).await;
-        body.map_err(|error| self.unreachable(error))
+        if status.is_success() {
+            return body.map_err(|error| self.unreachable(error));
+        }
+        let answer = body.ok().and_then(|body| serde_json::from_slice::<Answer>(&body).ok());
+        let reason = answer.map(|answer| answer.error).filter(|reason| !reason.is_empty());
+        let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+        let detail = format!("HTTP status {status}{reason}");
+        // A proxy replies in these ways while the service is down or overloaded, which is no refusal.
+        if status.is_server_error() || PASSING_STATUSES.contains(&status.as_u16()) {
+            return Err(self.unreachable(detail));
+        }
+        Err(self.refused(detail))
     }
 
     fn unreachable(&self, detail: impl ToString) -> SignError {

@@ -1,5 +1,7 @@
 //! Keys that do not match, and an AAA service that signs for the caller.
 
+mod expiry;
+
 use std::process::ExitCode;
 
 use antiphon_client::cli::{PingArgs, ReqArgs};
@@ -104,7 +106,7 @@ pub(crate) trait Parse: clap::Args {
 impl Parse for PingArgs {}
 impl Parse for ReqArgs {}
 
-/// Starts an AAA service that responds over TLS. Returns its URL, and the requests that it receives.
+/// Starts an AAA service that responds over TLS. Returns its URL, and the first requests that it receives.
 async fn service(answer: fn(&Value) -> Value) -> (String, mpsc::Receiver<Value>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://localhost:{}/choria/v1/sign", listener.local_addr().unwrap().port());
@@ -115,14 +117,16 @@ async fn service(answer: fn(&Value) -> Value) -> (String, mpsc::Receiver<Value>)
             let (tcp, _) = listener.accept().await.unwrap();
             let mut stream = acceptor.accept(tcp).await.unwrap();
             let body = read_request(&mut stream).await;
-            let answer = answer(&body).to_string();
+            let answer = answer(&body);
+            let status = answer["status"].as_str().unwrap_or("200 OK").to_owned();
+            let answer = answer.to_string();
             let head = format!(
-                "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
+                "HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
                 answer.len()
             );
             stream.write_all(format!("{head}{answer}").as_bytes()).await.unwrap();
             stream.shutdown().await.unwrap();
-            requests.send(body).await.unwrap();
+            requests.try_send(body).ok();
         }
     });
     (url, asked)

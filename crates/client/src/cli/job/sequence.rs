@@ -176,7 +176,9 @@ impl JobRunPlan<'_> {
             Offer::Never
         } else {
             let has_gap = has_gap || !chosen.absent.is_empty() || job.has_pending_nodes();
-            when_to_offer_resume_option(limit, has_gap)
+            // After an error, even nodes that have all been started may lack their results.
+            let has_failed = result.as_ref().is_err_and(|error| !error.is_quiet());
+            when_to_offer_resume_option(limit, has_gap || has_failed)
         };
         let run = Run { offer, is_playbook: false };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)

@@ -1,0 +1,33 @@
+//! Ends a rollout whose signing service refuses a start or a poll, usually because the token has expired.
+//!
+//! Further polls would be refused too, and healthy nodes would then look as if they had fallen silent. So
+//! the rollout ends as after Ctrl-C: the nodes at work keep their slots, and a later command fetches their
+//! results.
+
+use super::{ACCEPTANCE_WAIT, Driver};
+use crate::client::ExchangeError;
+use crate::error::one_line;
+use crate::request::RequestError;
+use crate::signer::SignError;
+
+const ADVICE: &str = "no further node is started, because the signing service has refused a request; if your token has expired, log in again before you continue";
+
+/// Returns true if a signing service was reached, and has refused to sign.
+pub(super) fn is_refusal(error: &ExchangeError) -> bool {
+    matches!(error, ExchangeError::Request(RequestError::Sign(SignError::Refused { .. })))
+}
+
+impl Driver<'_> {
+    pub(super) fn on_refusal(&mut self, refusal: ExchangeError) {
+        self.window.close();
+        if let Some(earlier) = self.error.replace(refusal) {
+            self.warn(one_line(&earlier));
+        }
+        self.warn(ADVICE.to_owned());
+        // The result of other work comes only in the reply to its start. That needs no signature, and no
+        // later command could fetch it.
+        if self.window.settings().work.runs_in_background() {
+            self.interrupted_until.get_or_insert(self.now() + ACCEPTANCE_WAIT);
+        }
+    }
+}
