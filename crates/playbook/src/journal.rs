@@ -29,6 +29,8 @@ pub enum Record {
     SkipUnsafe,
     /// A request that the driver is about to send, without secrets.
     Asked(Asked),
+    /// The last request was not sent to any node after all, for example because it could not be signed.
+    Unsent,
     /// The start of followed work on a node, by which the driver finds that work again after a
     /// crash. A later record for the same request and node replaces it. The run itself ignores it.
     Started {
@@ -173,6 +175,7 @@ pub fn replay(
                 run.keep_as_sent(asked);
                 *published = true;
             }
+            Record::Unsent => *published = false,
             Record::Started { .. } => {}
         }
     }

@@ -219,6 +219,15 @@ impl Driver {
         }
     }
 
+    /// Lets `resume` send a request that no node has got, without asking whether it has run.
+    fn note_unsent(&mut self, asked: &Asked) -> Result<(), DriveError> {
+        // An earlier process may have sent a repeated request.
+        if !asked.resumed {
+            self.journal.write(&Record::Unsent)?;
+        }
+        Ok(self.journal.sync()?)
+    }
+
     /// Prints a warning without secrets.
     fn warn(&self, text: &str, watcher: &mut dyn Watcher) {
         watcher.warn(&self.run.mask().text(text));
@@ -256,9 +265,14 @@ impl Driver {
         let message = body.to_string().into_bytes();
         let id = new_request_id(client.signer().version()).map_err(ExchangeError::from)?;
         let mut exchange = client.open_for(id, &main, asked.nodes.len()).await?;
-        for (collective, nodes) in &groups {
+        for (index, (collective, nodes)) in groups.iter().enumerate() {
             let ask = Ask { collective, agent: &agent, filter: &filter, message: &message, ttl };
-            exchange.send(&ask, Targets::Nodes(nodes)).await?;
+            let sent = exchange.send(&ask, Targets::Nodes(nodes)).await;
+            // A request is signed for all nodes of a collective before any of them gets it.
+            if index == 0 && matches!(sent, Err(ExchangeError::Request(_))) {
+                self.note_unsent(asked)?;
+            }
+            sent?;
         }
         while self.run.open_ask() == Some(asked.id) {
             let event = self.listen(asked.id, &mut exchange, watcher).await?;

@@ -405,7 +405,7 @@ fn requests(
                 }
             }
             Record::Event { at, .. } => now = *at,
-            Record::Clock(_) | Record::SkipUnsafe | Record::Started { .. } => {}
+            Record::Clock(_) | Record::SkipUnsafe | Record::Unsent | Record::Started { .. } => {}
         }
     }
     requests

@@ -195,6 +195,7 @@ fn simulate(case: &Case) -> Result<(usize, usize), TestCaseError> {
             Record::Event { .. }
             | Record::Clock(_)
             | Record::SkipUnsafe
+            | Record::Unsent
             | Record::Started { .. } => {}
         }
     }

@@ -259,9 +259,11 @@ fn row(seed: u64, simulated: &Simulated, fleet: &Fleet) -> Row {
     });
     let is_for_nodes = |record: &Record| match record {
         Record::Asked(asked) => asked.request.is_for_nodes() || !asked.on_behalf_of.is_empty(),
-        Record::Event { .. } | Record::Clock(_) | Record::SkipUnsafe | Record::Started { .. } => {
-            false
-        }
+        Record::Event { .. }
+        | Record::Clock(_)
+        | Record::SkipUnsafe
+        | Record::Unsent
+        | Record::Started { .. } => false,
     };
     Row {
         seed,

@@ -137,6 +137,13 @@ impl Driver {
         }
         // The run is interrupted, so that `resume` can still fetch the missing results.
         if let Some(error) = end.error {
+            // A start is stored before it is signed. `resume` must not wait for work that never began.
+            for node in end.window.waiting().filter(|node| starts.contains_key(*node)) {
+                self.write_start(asked.id, node, None)?;
+            }
+            if results.is_empty() {
+                self.note_unsent(asked)?;
+            }
             return Err(error.into());
         }
         let nodes = some_nodes(end.window.outlasting().map(Identity::as_str), NAMED);
@@ -179,7 +186,7 @@ impl Driver {
         }
     }
 
-    /// Adds the start of a node to the journal. `None` shows that the node has refused the request.
+    /// Adds the start of a node to the journal. `None` shows that it has refused the request, or never got it.
     fn write_start(
         &mut self,
         ask: AskId,

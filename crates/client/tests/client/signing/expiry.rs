@@ -180,9 +180,11 @@ async fn running_node_keeps_its_slot_after_a_refusal() {
     user.log_in();
     let requests = || user.log.lock().unwrap().len();
     let before = requests();
+    let start = std::time::Instant::now();
 
     let (finished, ()) = tokio::join!(user.roll_out(options), async {
         while requests() < before + 3 {
+            assert!(start.elapsed() < Duration::from_secs(120), "the rerun does not poll");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         assert_eq!(runs(NODES), [1, 0]);
@@ -220,7 +222,10 @@ async fn refusal_interrupts_a_playbook_and_resume_sends_what_is_left() {
         user.log_in();
         end_all_work();
 
-        let outcome = stage.continue_run(&mut user.client().await).await;
+        let (mut driver, taken) = stage.take();
+        let resumed = Event::Resumed { published: taken.published, decision: None };
+        let outcome =
+            driver.drive(&mut user.client().await, &mut Unwatched, [resumed]).await.unwrap();
 
         assert_eq!((outcome.error, runs(NODES)), (None, expected_runs), "{case}");
         let log = user.log.lock().unwrap();
