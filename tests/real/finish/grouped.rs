@@ -65,7 +65,7 @@ async fn last_screen_names_the_odd_node_and_the_missed_ones() {
     ] {
         assert!(has_row(&screen, row), "{row}:\n{screen}");
     }
-    let task = fleet.expect(&format!("{} --group", fleet.task()), 0).await;
+    let task = fleet.expect(&format!("{} --group", fleet.task()), 1).await;
     assert!(has_row(&task.out, "done 7 3 3 1 n[1-3].ap n[1-3].eu n1.us"), "{task:#?}");
 }
 

@@ -296,3 +296,22 @@ pub(super) fn public_result(exit: Exit) -> Result<Verdict, CommandError> {
         Exit::Usage => Ok(Verdict::Usage),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::one_line;
+
+    #[test]
+    fn full_disk_exits_with_2_once_the_action_was_sent() {
+        let source = io::ErrorKind::StorageFull.into();
+        let error =
+            CommandError::Job(JobError::File { operation: "write", path: "x.job".into(), source });
+        let (code, message) = (error.code(), one_line(&error));
+
+        let later = error.after_sending();
+
+        assert_eq!((code, later.code(), one_line(&later)), (64, 2, message));
+        assert_eq!(CommandError::NoResponses.after_sending().code(), 3);
+    }
+}

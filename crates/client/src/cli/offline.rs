@@ -1,5 +1,6 @@
 //! Names the offline nodes that a change with a filter may have missed.
 
+use super::FormatArgs;
 use crate::console::Console;
 use crate::outcome::unreported_nodes;
 use crate::shortfall::Shortfall;
@@ -11,6 +12,12 @@ pub(super) enum Reader {
     Person,
     /// A program, which would take any further line for a part of the result.
     Program,
+}
+
+impl Reader {
+    pub(super) fn of(format: FormatArgs) -> Self {
+        if format.is_document() { Self::Program } else { Self::Person }
+    }
 }
 
 /// Prints the nodes, unless the closing lines will. Cron jobs usually discard standard output and mail

@@ -19,6 +19,7 @@ use super::resume::report;
 use super::screen::Screen;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
 use crate::cli::job::OpenJob;
+use crate::cli::offline::{self, Reader};
 use crate::cli::options::RunJobArgs;
 use crate::cli::piped::refuse_list;
 use crate::cli::region::LOCAL;
@@ -34,6 +35,7 @@ use crate::playbook::{
     State, Store, StoreError, Way, Work, check, check_tasks, find_inputs, timeouts,
 };
 use crate::request::new_request_id;
+use crate::shortfall::MissedChange;
 use crate::tasks::Source;
 
 /// Options of `antiphon playbook run`.
@@ -248,6 +250,7 @@ impl RunPlaybookArgs {
             let report = empty_report(prepared.playbook, &begun, omitted.clone())?;
             let report = Report { job: job.summary(), ..report };
             let result = self.print_empty(&report, session.console);
+            offline::name_nodes(&found.shortfall, Reader::of(self.format), session.console);
             return finish::conclude(job, Ended { report: &report, omitted, result }, session);
         }
         // These come only with a run, so that cron does not repeat them for a finished job.
@@ -362,6 +365,16 @@ impl Running {
         screen: &mut Screen,
         first: impl FnOnce(crate::playbook::Taken) -> Vec<Event>,
     ) -> Result<Exit, PlaybookError> {
+        // An earlier command or this one may have run steps, whatever has failed.
+        self.drive_to_end(session, screen, first).await.map_err(PlaybookError::after_sending)
+    }
+
+    async fn drive_to_end(
+        self,
+        session: &mut Session<'_>,
+        screen: &mut Screen,
+        first: impl FnOnce(crate::playbook::Taken) -> Vec<Event>,
+    ) -> Result<Exit, PlaybookError> {
         let Self { playbook, folder, begun, inputs, tasks, job } = self;
         let run = folder.id.clone();
         let failed = |source| PlaybookError::Drive { run: run.clone(), source };
@@ -398,6 +411,11 @@ impl Running {
         let mut omitted = folder.omitted()?;
         omitted.can_be_finished |=
             finish::is_repeatable(&playbook) && !report.went_offline.is_empty();
+        if had_ended && let Some(shortfall) = &mut omitted.shortfall {
+            // This is an undo, and the nodes that the run has missed have nothing to undo.
+            shortfall.missed_change = MissedChange::None;
+        }
+        offline::name_nodes(&omitted.shortfall(), Reader::of(screen.format()), session.console);
         let ended = Ended { report: &report, omitted, result };
         let exit = finish::conclude(job, ended, session)?;
         // A resumed run may have no job that would know these nodes.

@@ -89,6 +89,14 @@ impl PlaybookError {
         }
     }
 
+    /// Returns the error of a run that has begun, because exit code 64 promises that nothing was sent.
+    pub(super) fn after_sending(self) -> Self {
+        if self.verdict() != Verdict::Usage {
+            return self;
+        }
+        Self::Reworded { lines: self.lines(), verdict: Verdict::Partial }
+    }
+
     /// Returns the error with further lines.
     pub(super) fn with_advice(self, advice: Vec<String>) -> Self {
         Self::Reworded { lines: [self.lines(), advice].concat(), verdict: self.verdict() }

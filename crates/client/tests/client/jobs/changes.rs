@@ -85,7 +85,7 @@ async fn nodes_without_names_count_unless_their_region_may_be_missing() {
 #[tokio::test(start_paused = true)]
 async fn change_with_a_filter_names_the_node_on_standard_output() {
     let site = without_db().await;
-    for line in ["req puppet disable -C web", "req puppet disable -F role=web"] {
+    for line in ["req puppet disable -C web", &site.playbook("{classes: [web]}", CHANGE)] {
         let ended = site.run(line, &[]).await;
         assert!(ended.out.contains(MISSED) && ended.out.ends_with(RETIRE), "{ended:?}");
         assert!(ended.code() == 0 && !ended.err.contains("Missed"), "{ended:?}");
@@ -97,9 +97,10 @@ async fn change_with_a_filter_names_the_node_on_standard_output() {
 #[tokio::test(start_paused = true)]
 async fn result_for_a_program_has_no_further_line() {
     let site = without_db().await;
+    let playbook = format!("{} -j", site.playbook("{classes: [web]}", CHANGE));
     let requests =
         ["-j", "-o yaml", "--senders"].map(|it| format!("req puppet disable -C web {it}"));
-    for line in &requests {
+    for line in requests.iter().chain([&playbook]) {
         let ended = site.run(line, &[]).await;
         assert_ends(&ended, 0, MISSED);
         assert!(!ended.out.contains("Missed"), "{ended:?}");
@@ -134,4 +135,20 @@ async fn terminal_gets_the_names_once_and_the_way_to_retire_a_node() {
         assert_ends(&ended, code, RETIRE);
         assert!(!ended.out.contains(MISSED), "{ended:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn error_after_the_first_step_exits_with_2() {
+    let (site, _) = Site::listed(&["a", "b.far.us"]).await;
+    let runs = site.home.path().join(".local/state/antiphon/playbooks");
+    let script =
+        format!("for run in {}/roll-*/; do mkdir \"$run/report.json\"; done", runs.display());
+    let script = site.write("block.sh", &script);
+    let steps = format!("{CHANGE}, {{name: block, command: [/bin/sh, {script}]}}");
+    let line = site.playbook("{}", &steps);
+    // The paused clock would skip the step's timeout while its program runs.
+    tokio::time::resume();
+
+    assert_ends(&site.run(&line, &[]).await, 2, "report.json");
+    assert_eq!(site.acted(), ["a", "b.far.us"]);
 }
