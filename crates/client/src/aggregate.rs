@@ -14,7 +14,7 @@ use crate::text::clean;
 
 /// The summary of one output.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Summary {
+pub(crate) enum Summary {
     /// The number of occurrences of each value.
     Counts {
         /// The counts, by value.
@@ -39,7 +39,7 @@ pub enum Summary {
 }
 
 /// Summarises the successful replies of an action, by output. Ignores unknown aggregate functions.
-pub fn summarise(action: &Action, replies: &[RpcReply]) -> BTreeMap<String, Summary> {
+pub(crate) fn summarise(action: &Action, replies: &[RpcReply]) -> BTreeMap<String, Summary> {
     let mut summaries = BTreeMap::new();
     for aggregate in &action.aggregate {
         let Some((output, mut summary)) = Summary::new(aggregate) else { continue };
@@ -87,7 +87,7 @@ impl Summary {
 
     /// Returns the lines to print, or none if there is no data. A chart is one string with many
     /// lines.
-    pub fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         match self {
             Self::Counts { counts, format } => {
                 let width = counts.keys().map(|value| value.chars().count()).max().unwrap_or(0);
@@ -111,7 +111,7 @@ impl Summary {
     }
 
     /// Returns the summary as JSON.
-    pub fn to_json(&self) -> Value {
+    pub(crate) fn to_json(&self) -> Value {
         match self {
             Self::Counts { counts, .. } => json!(counts),
             Self::Average { count: 0, .. } => json!({ "average": null }),

@@ -32,26 +32,25 @@ mod view;
 
 use std::process::ExitCode;
 
-pub use discovery::DiscoveryArgs;
+pub(crate) use discovery::DiscoveryArgs;
 pub use error::CommandError;
 pub use facts::FactsArgs;
 pub use failed_result::failed_result;
 pub use find::FindArgs;
-pub use jobs::{DismissArgs, JobArgs, JobDocument, JobsArgs, JobsCommand, JobsDocument, RetryArgs};
+pub use jobs::{JobDocument, JobsArgs, JobsDocument};
 pub use link::{LINK_NAME, answer_choria, run_link};
-pub use missing::{ExpectedRegions, PingedNodes};
-pub use options::{ConnectArgs, FilterArgs, FormatArgs};
+pub use missing::ExpectedRegions;
+pub use options::ConnectArgs;
+pub(crate) use options::{FilterArgs, FormatArgs};
 pub use ping::PingArgs;
 pub use playbook::{
-    CheckArgs, FileArgs, ListRunsArgs, PlanArgs, PlanDocument, PlaybookCommand, ResumeArgs,
-    RunPlaybookArgs, RunsDocument, ShowRunArgs, SimulatePlaybookArgs, SimulationDocument, StopArgs,
-    TasksFromArgs, UndoArgs, VirtualRegion,
+    PlanDocument, PlaybookCommand, RunsDocument, SimulatePlaybookArgs, SimulationDocument,
+    VirtualRegion,
 };
-pub use req::{AgentHelp, BatchArgs, DisplayArg, ReqArgs};
-pub use tasks::{
-    ListArgs, RunArgs, ShowArgs, StatusArgs, TaskDocument, TaskSourceArgs, TasksCommand,
-    TasksDocument,
-};
+pub(crate) use req::BatchArgs;
+pub use req::{AgentHelp, ReqArgs};
+pub(crate) use tasks::TaskSourceArgs;
+pub use tasks::{TaskDocument, TasksCommand, TasksDocument};
 
 use antiphon_errors::Exit;
 use antiphon_wire::Filter;

@@ -11,7 +11,8 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-pub use exchange::{Exchange, ExchangeError, Next, Targets};
+pub use exchange::Targets;
+pub(crate) use exchange::{Exchange, ExchangeError, Next};
 pub(crate) use exchange::{Heard, Sent};
 
 use crate::config::sources::SourceSettings;

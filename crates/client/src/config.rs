@@ -7,7 +7,7 @@ mod lab;
 mod link;
 mod profile;
 mod settings;
-pub mod sources;
+pub(crate) mod sources;
 pub mod tasks;
 mod toml_file;
 
@@ -161,20 +161,6 @@ pub struct RemoteSigner {
 }
 
 impl Config {
-    /// Reads the configuration. `federations` contains the values of `--federations`.
-    ///
-    /// # Errors
-    /// Returns an error if a file is missing or unreadable, or if settings are invalid. Also
-    /// returns an error if the file contains rules that only a [`Profile`] can hold, for example
-    /// that every request needs a filter.
-    pub fn load(
-        source: &Source,
-        federations: &[String],
-        environment: &Environment,
-    ) -> Result<Self, ConfigError> {
-        Profile::load(source, federations, environment)?.into_config()
-    }
-
     /// Returns the collective to use: `wanted`, which must be one of the client's collectives, or
     /// the default one.
     pub fn collective(&self, wanted: Option<&str>) -> Result<Collective, ConfigError> {

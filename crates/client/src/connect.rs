@@ -189,12 +189,6 @@ fn auth(profile: &Profile) -> Auth {
     }
 }
 
-/// Returns the TLS options for these files, for a connection to the broker or to its monitoring
-/// port.
-pub fn tls_options(files: &TlsFiles) -> Result<TlsOptions, CredentialsError> {
-    Ok(TlsOptions::fixed(Arc::new(client_tls(files)?)))
-}
-
 impl Profile {
     /// Returns the TLS options with which this profile accepts its broker, for the broker's
     /// monitoring port. Returns `None` if it names no CA.

@@ -179,7 +179,10 @@ impl Connection {
     }
 
     /// Subscribes to a subject. Returns after the server has processed the subscription.
-    pub async fn subscribe(&mut self, subject: String) -> Result<SubscriptionId, ConnectionError> {
+    pub(crate) async fn subscribe(
+        &mut self,
+        subject: String,
+    ) -> Result<SubscriptionId, ConnectionError> {
         let id = self.begin_subscription(subject).await?;
         self.flush().await?;
         Ok(id)
@@ -206,7 +209,7 @@ impl Connection {
     }
 
     /// Ends a subscription. Messages that still arrive on it are ignored.
-    pub async fn unsubscribe(&mut self, id: SubscriptionId) -> Result<(), ConnectionError> {
+    pub(crate) async fn unsubscribe(&mut self, id: SubscriptionId) -> Result<(), ConnectionError> {
         let id = self.end_sharing(id);
         match self.readers.unsubscribe(id) {
             Some(command) => self.send(command).await,
@@ -219,7 +222,7 @@ impl Connection {
     /// # Errors
     /// Returns an error if the connection has closed. If the server rejects the message,
     /// [`next`](Self::next) returns the error.
-    pub async fn publish(
+    pub(crate) async fn publish(
         &mut self,
         subject: String,
         payload: Bytes,
@@ -230,7 +233,7 @@ impl Connection {
 
     /// Waits until the server has processed everything that was sent. Waits ten seconds for a lost
     /// server.
-    pub async fn flush(&mut self) -> Result<(), ConnectionError> {
+    pub(crate) async fn flush(&mut self) -> Result<(), ConnectionError> {
         let servers = self.broker.clone();
         let flushed = timeout(AWAY_MAX, self.processed()).await;
         flushed.unwrap_or_else(|_| {

@@ -62,17 +62,17 @@ impl Console {
 
     /// Writes one message on one line, without characters that could control the terminal. Ignores
     /// errors, because a closed standard error is no reason to stop.
-    pub fn say(&mut self, text: &str) {
+    pub(crate) fn say(&mut self, text: &str) {
         writeln!(self.err, "{}", message_line(text)).ok();
     }
 
     /// Writes one warning.
-    pub fn warn(&mut self, text: &str) {
+    pub(crate) fn warn(&mut self, text: &str) {
         self.say(&format!("warning: {text}"));
     }
 
     /// Reads the whole input, in any supported encoding.
-    pub fn read_input(&mut self) -> io::Result<String> {
+    pub(crate) fn read_input(&mut self) -> io::Result<String> {
         let mut bytes = Vec::new();
         (&mut self.input).take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes)?;
         if bytes.len() as u64 > INPUT_BYTES_MAX {

@@ -5,9 +5,8 @@ mod extend;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-pub use antiphon_ddl::{
-    Action, AgentDdl, Aggregate, DdlError, Display, Input, InputError, Metadata, Output,
-};
+pub use antiphon_ddl::Action;
+pub(crate) use antiphon_ddl::{AgentDdl, Aggregate, DdlError, Display, Input, InputError, Output};
 pub(crate) use antiphon_playbook::changes_nothing;
 use antiphon_playbook::suggestion;
 use antiphon_text::read_sound_text;

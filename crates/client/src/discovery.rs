@@ -19,15 +19,15 @@ pub(crate) use broadcast::{
     ANSWERS_MAX, PING, PING_AGENT, send_check, send_ping, send_ping_with_reply_to,
 };
 pub use broadcast::{Continue, Pong, ping, ping_until_quiet};
-pub use external::ExternalError;
+pub(crate) use external::ExternalError;
 pub(crate) use external::{
     REPLY as EXTERNAL_REPLY, REQUEST as EXTERNAL_REQUEST, filter_json as external_filter,
 };
-pub use inventory::InventoryError;
+pub(crate) use inventory::InventoryError;
 pub(crate) use inventory::{GROUP, Validation};
 pub(crate) use list::{Excluded, ListKind, OwnEntries, OwnList, list_kind, near_matches};
-pub use list::{ListError, ListFormat, parse_list};
-pub use puppetdb::{FilterProblem, PuppetDbError};
+pub(crate) use list::{ListError, ListFormat, parse_list};
+pub(crate) use puppetdb::PuppetDbError;
 pub(crate) use source::{Source, Wanted};
 
 use crate::client::{Client, ExchangeError};
@@ -105,7 +105,7 @@ impl From<ConnectionError> for DiscoveryError {
 
 /// Finds the nodes of `collective` that match `filter`. If the filter consists only of literal
 /// identities, returns these without asking the nodes.
-pub async fn discover(
+pub(crate) async fn discover(
     client: &mut Client,
     method: &Method,
     collective: &Collective,

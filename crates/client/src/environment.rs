@@ -111,7 +111,7 @@ impl Environment {
     }
 
     /// Returns true if a variable is `true` or `1`.
-    pub fn is_on(&self, variable: &str) -> bool {
+    pub(crate) fn is_on(&self, variable: &str) -> bool {
         self.get(variable).is_some_and(|value| matches!(value, "true" | "1"))
     }
 
@@ -123,7 +123,7 @@ impl Environment {
     }
 
     /// Replaces a leading `~/` in `path` with the home folder.
-    pub fn expand(&self, path: &str) -> PathBuf {
+    pub(crate) fn expand(&self, path: &str) -> PathBuf {
         match (path.strip_prefix("~/"), self.get("HOME")) {
             (Some(rest), Some(home)) => Path::new(home).join(rest),
             _ => PathBuf::from(path),

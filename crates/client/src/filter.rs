@@ -10,15 +10,15 @@ use antiphon_settings::LIST_SYNTAX;
 use antiphon_wire::{Filter, IdError, Identity};
 use regex::Regex;
 
-pub use expression::ExpressionError;
+pub(crate) use expression::ExpressionError;
 use expression::for_nodes;
 pub(crate) use fact::{Case, build_regex};
-pub use fact::{RegexError, parse_fact};
+pub(crate) use fact::{RegexError, parse_fact};
 pub(crate) use fact::{check_regex, exact};
 
 /// The filter options as the user typed them. Empty strings are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FilterWords {
+pub(crate) struct FilterWords {
     /// `-F`: facts, as `name<operator>value`.
     pub facts: Vec<String>,
     /// `-C`: configuration management classes, or `/regex/`.
@@ -80,7 +80,7 @@ impl FilterWords {
     /// Returns the filter for these options. If `agent` is given, nodes must also have this agent.
     ///
     /// Fact conditions that the wire format cannot express become part of the compound expression.
-    pub fn filter(&self, agent: Option<&str>) -> Result<Filter, FilterError> {
+    pub(crate) fn filter(&self, agent: Option<&str>) -> Result<Filter, FilterError> {
         let mut filter = self.written(agent)?;
         let mut expressions = Vec::new();
         if let Some(expression) = filter.compound.drain(..).flatten().next() {
@@ -114,18 +114,6 @@ impl FilterWords {
         filter.compound.extend(expression.map(|expression| vec![expression.to_owned()]));
         filter.agent.extend(agent.map(str::to_owned));
         Ok(filter)
-    }
-
-    /// Returns the same as [`filter`](Self::filter), but reports every mistake as an invalid fact
-    /// filter.
-    #[doc(hidden)]
-    pub fn parse(&self, agent: Option<&str>) -> Result<Filter, FactFilterError> {
-        self.filter(agent).map_err(|error| {
-            if let FilterError::Fact(error) = error {
-                return error;
-            }
-            FactFilterError { text: error.to_string() }
-        })
     }
 }
 
@@ -180,7 +168,7 @@ pub(crate) fn is_range(word: &str) -> bool {
 
 /// Returns the identities of a filter that consists only of literal identities and `agent`. Such a
 /// filter needs no discovery.
-pub fn literal_identities<'a>(filter: &'a Filter, agent: &str) -> Option<&'a [String]> {
+pub(crate) fn literal_identities<'a>(filter: &'a Filter, agent: &str) -> Option<&'a [String]> {
     let only_identities = filter.fact.is_empty()
         && filter.class.is_empty()
         && filter.compound.is_empty()

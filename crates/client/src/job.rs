@@ -67,7 +67,7 @@ use std::time::{Duration, SystemTime};
 use antiphon_wire::Identity;
 
 use brakes::Brakes;
-pub use error::JobError;
+pub(crate) use error::JobError;
 use file::JobFile;
 pub(crate) use file::{Access, Content};
 pub(crate) use folder::{Folder, has_chosen_name, is_stored, name_of_stored};
@@ -87,11 +87,10 @@ pub(crate) use results::{Acting, NodeResult};
 pub(crate) use scope::{Coverage, Gap, Scope};
 pub(crate) use selection::{FabricMarks, Selection};
 pub(crate) use starts::{Acceptance, AcceptedRun, Start};
-pub use state::NodeCounts;
 pub(crate) use state::{Reason, State};
 pub(crate) use stop_rule::{MajorityRule, StopAt, StopRule};
 pub(crate) use successor::{JobExtent, Successor};
-pub use summary::{JobSummary, OpenRegion};
+pub(crate) use summary::JobSummary;
 pub(crate) use undos::{NotUndone, Review};
 
 use crate::missed::Missed;

@@ -36,7 +36,7 @@ pub mod render;
 mod request;
 mod results;
 mod rollout;
-pub mod rpc;
+mod rpc;
 mod rpcutil;
 mod shortfall;
 mod show_if;
@@ -44,24 +44,16 @@ mod signer;
 pub mod tasks;
 mod text;
 
-pub use aggregate::{Summary, summarise};
-pub use client::{Client, Exchange, ExchangeError, Next, Targets};
-pub use connect::{ConnectError, connect, tls_options};
-pub use connection::{Connection, ConnectionError};
+pub use client::{Client, Targets};
+pub use connect::connect;
+pub use connection::Connection;
 pub use console::Console;
-#[doc(hidden)]
 pub use console::signals::may_ignore_hangup;
 pub use environment::Environment;
 pub use error::one_line;
 pub use fabric::{Fabric, MissingRegion, ReachFuture, ReachQuery, away_line};
-pub use filter::{
-    ExpressionError, FactFilterError, FilterError, FilterWords, RegexError, literal_identities,
-    parse_fact,
-};
-pub use job::{JobError, JobSummary, NodeCounts, OpenRegion};
-pub use limit::{Limit, LimitError, Pick};
-pub use missed::{Missed, MissedInRegion};
+pub(crate) use job::JobSummary;
+pub(crate) use missed::Missed;
 pub use options::Options;
-pub use request::{Ask, RequestError, new_request_id};
 pub use results::{Results, RpcReply, Stats, Status};
 pub use signer::{SignError, Signer, SignerError};

@@ -8,7 +8,7 @@ use rand_core::{RngCore as _, SeedableRng as _};
 
 /// The maximum number of nodes: `10`, or `10%`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Limit {
+pub(crate) enum Limit {
     /// An absolute number.
     Count(usize),
     /// A percentage of the nodes. At least one node is kept.
@@ -25,7 +25,7 @@ pub struct LimitError {
 
 /// The choice of the nodes to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pick {
+pub(crate) enum Pick {
     /// The first by name.
     First,
     /// Random nodes. The same seed and the same nodes give the same choice.
@@ -61,7 +61,7 @@ impl Limit {
     }
 
     /// Returns the nodes to ask.
-    pub fn apply(self, mut nodes: Vec<Identity>, pick: Pick) -> Vec<Identity> {
+    pub(crate) fn apply(self, mut nodes: Vec<Identity>, pick: Pick) -> Vec<Identity> {
         let keep = self.of(nodes.len());
         nodes.sort();
         if let Pick::Random { seed } = pick {

@@ -23,21 +23,27 @@ mod warnings;
 mod webhook;
 
 pub use antiphon_playbook::{
-    ANSWER, Decision, Event, Fleet, Group, Left, Name, News, Outcome, Playbook, Problem, Problems,
-    Purpose, Reach, Region, Run, Secrets, Setup, Verdict, Wave, Work, place, waves,
+    ANSWER, Decision, Event, Fleet, News, Outcome, Playbook, Problems, Reach, Run, Secrets, Setup,
+    Verdict,
 };
-pub use check::{check, timeouts};
+pub(crate) use antiphon_playbook::{Name, Problem, Purpose, Region, Work};
+pub use check::check;
+pub(crate) use check::timeouts;
 pub(crate) use collective::by_collective;
-pub use describe::told;
+pub(crate) use describe::told;
 pub(crate) use describe::unfinished_nodes;
+pub(crate) use drive::DriveError;
 pub(crate) use drive::since;
-pub use drive::{DriveError, Driver, Question, Taken, Watcher};
-pub use inputs::{OriginError, find_inputs};
+pub use drive::{Driver, Question, Taken, Watcher};
+pub(crate) use inputs::{OriginError, find_inputs};
 pub use page::page;
-pub use report::{Answered, Report, Requested, State, Told};
-pub use store::{Begun, Folder, Journal, Lock, Store, StoreError, Way};
+pub(crate) use report::Answered;
+pub use report::{Report, State};
+pub use store::{Begun, Folder, Store, Way};
+pub(crate) use store::{Lock, StoreError};
 pub(crate) use store::{Omitted, RunOverview};
-pub use task::{check_tasks, has_tasks};
+pub use task::check_tasks;
+pub(crate) use task::has_tasks;
 pub(crate) use warnings::warnings;
 
-pub use crate::text::some_nodes;
+pub(crate) use crate::text::some_nodes;

@@ -116,7 +116,7 @@ impl SignedRequest {
 }
 
 /// Creates a request id: a random UUID without dashes (v1), or a KSUID (v2).
-pub fn new_request_id(version: Version) -> Result<RequestId, RequestError> {
+pub(crate) fn new_request_id(version: Version) -> Result<RequestId, RequestError> {
     let mut random = [0; 16];
     SystemRandom::new().fill(&mut random).map_err(|_| RequestError::NoRandomness)?;
     let text = match version {

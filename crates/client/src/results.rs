@@ -18,9 +18,9 @@ pub struct Status(pub u8);
 
 impl Status {
     /// The action succeeded.
-    pub const OK: Self = Self(0);
+    pub(crate) const OK: Self = Self(0);
     /// An error without a more specific code.
-    pub const UNKNOWN: Self = Self(5);
+    pub(crate) const UNKNOWN: Self = Self(5);
 
     /// Returns true if the action succeeded.
     pub fn is_ok(self) -> bool {
@@ -237,13 +237,13 @@ impl Stats {
     }
 
     /// Creates the statistics for a service request, which any single node may answer.
-    pub fn for_service(request_id: String) -> Self {
+    pub(crate) fn for_service(request_id: String) -> Self {
         Self { discovered: 1, any_awaited: true, ..Self::new(request_id, std::iter::empty()) }
     }
 
     /// Returns true if all nodes of a batch have answered. Removes nodes that have answered from
     /// the front of `group`, so that repeated calls are cheap.
-    pub fn is_complete(&self, group: &mut Targets<'_>) -> bool {
+    pub(crate) fn is_complete(&self, group: &mut Targets<'_>) -> bool {
         match group {
             Targets::Broadcast => false,
             Targets::Service => !self.any_awaited,
@@ -260,7 +260,7 @@ impl Stats {
     }
 
     /// Returns the number of replies, including duplicates.
-    pub fn responses(&self) -> usize {
+    pub(crate) fn responses(&self) -> usize {
         self.ok + self.failed
     }
 }

@@ -25,7 +25,7 @@ pub(crate) const INVALID_REPLY: &str = "its reply is invalid";
 
 /// A request to run an action.
 #[derive(Clone, Debug)]
-pub struct Call<'a> {
+pub(crate) struct Call<'a> {
     /// The DDL of the agent.
     pub ddl: &'a AgentDdl,
     /// The name of the action.
@@ -46,7 +46,7 @@ pub struct Call<'a> {
 
 /// The division of nodes into batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Batches {
+pub(crate) struct Batches {
     /// The number of nodes in a batch, at least 1.
     pub size: usize,
     /// The pause between two batches.
@@ -67,7 +67,7 @@ pub(crate) enum Recipients {
 
 /// An event during a request.
 #[derive(Debug)]
-pub enum Progress<'a> {
+pub(crate) enum Progress<'a> {
     /// A reply was counted.
     Answer(&'a Stats),
     /// Replies may be missing, or a reply was invalid.
@@ -97,7 +97,7 @@ pub(crate) fn patience_for(nodes: usize) -> Duration {
 }
 
 /// Runs an action like [`call_on`], with a request id that the caller chose.
-pub async fn call_as(
+pub(crate) async fn call_as(
     client: &mut Client,
     id: RequestId,
     call: &Call<'_>,
@@ -147,7 +147,7 @@ async fn run(
 
 /// Publishes a request whose replies go to `reply_to`. Waits for the broker, but not for replies.
 /// Returns the request id.
-pub async fn send_only(
+pub(crate) async fn send_only(
     client: &mut Client,
     call: &Call<'_>,
     reply_to: &str,

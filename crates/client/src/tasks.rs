@@ -25,22 +25,24 @@ mod request;
 mod run;
 mod source;
 
-pub use antiphon_puppet::{
-    Features, InputError, Inputs, Metadata, ModuleError, Modules, NameError, Noop, Parameter,
-    Program, ProgramError, Server, ServerError, System, Task, TaskFile, TaskName, TlsFiles,
+pub(crate) use antiphon_puppet::{
+    Inputs, Metadata, Noop, Parameter, Server, ServerError, Task, TaskName,
 };
+pub use antiphon_puppet::{Modules, TlsFiles};
 pub(crate) use follow::look_at;
-pub use follow::{follow, look};
-pub use id::{TaskId, TaskIdError};
+pub(crate) use follow::{follow, look};
+pub(crate) use id::TaskId;
 pub(crate) use outcome::UNREPORTED;
 pub use outcome::{Outcome, State};
-pub use request::{LimitError, Run};
-pub use run::{Event, TaskError, download, run, run_in_batches, start, start_all};
+pub use request::Run;
+pub use run::{Event, run};
+pub(crate) use run::{TaskError, run_in_batches, start_all};
 pub(crate) use run::{is_unasked, secrets};
-pub use source::{Source, SourceError};
+pub use source::Source;
+pub(crate) use source::SourceError;
 
 #[cfg(doc)]
 use crate::client::Client;
 
 /// The agent that runs tasks.
-pub const AGENT: &str = "bolt_tasks";
+pub(crate) const AGENT: &str = "bolt_tasks";

@@ -64,7 +64,7 @@ pub(crate) fn height_at_terminal<'a>(
 
 /// Returns the names of at most `max` nodes, and the number of the others. An empty name means this
 /// host.
-pub fn some_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, max: usize) -> String {
+pub(crate) fn some_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, max: usize) -> String {
     let mut nodes = nodes.into_iter().map(|node| if node == HERE { "this host" } else { node });
     let named = nodes.by_ref().take(max).collect::<Vec<_>>().join(", ");
     match nodes.count() {

@@ -130,7 +130,7 @@ pub fn run(ask: Ask, mut environment: Environment) -> Result<ExitCode, Failure> 
         match ask {
             Ask::Ping(args) => {
                 let expected = expected_regions(admin, &gateways);
-                Box::pin(args.run_expecting(&mut console, &environment, expected)).await
+                Box::pin(args.run(&mut console, &environment, expected)).await
             }
             Ask::Find(mut args) => {
                 if args.is_inventory() {

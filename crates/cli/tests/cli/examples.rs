@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use antiphon_client::config::{Config, Source};
+use antiphon_client::config::{Profile, Source};
 
 use crate::machine::Machine;
 
@@ -67,7 +67,7 @@ fn nodes_and_clients_are_configured_without_a_problem() {
         let node = put(&machine, &folder.join("node.toml"));
         antiphon_node::config::NodeConfig::load(&node).unwrap();
         let client = Source::File(put(&machine, &folder.join("client.toml")));
-        Config::load(&client, &[], &antiphon_client::Environment::default()).unwrap();
+        Profile::load(&client, &[], &antiphon_client::Environment::default()).unwrap();
     }
 }
 

@@ -33,30 +33,30 @@ use crate::job::Job;
 
 /// The options for discovery.
 #[derive(Clone, Debug, Default, Args)]
-pub struct DiscoveryArgs {
+pub(crate) struct DiscoveryArgs {
     /// The discovery method: broadcast (mc), puppetdb (choria), external, inventory, flatfile (file)
     /// or stdin [default: as configured]
     #[arg(long = "dm", value_name = "METHOD")]
-    pub method: Option<String>,
+    pub(crate) method: Option<String>,
     /// An option for the discovery method: command=... for external, file=... for inventory and
     /// flatfile. An external program receives all options
     #[arg(long = "do", value_name = "NAME=VALUE", value_parser = option)]
-    pub options: Vec<(String, String)>,
+    pub(crate) options: Vec<(String, String)>,
     /// Select the nodes with this PuppetDB query (PQL)
     #[arg(long, value_name = "PQL", conflicts_with = "nodes")]
-    pub query: Option<String>,
+    pub(crate) query: Option<String>,
     /// How long to wait for nodes during discovery, in seconds
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    pub discovery_timeout: Option<Duration>,
+    pub(crate) discovery_timeout: Option<Duration>,
     /// End discovery when no node has replied for 300 ms
     #[arg(long)]
-    pub discovery_window: bool,
+    pub(crate) discovery_window: bool,
     /// Read the nodes from this file: plain text, .csv, .json or .yaml; - means standard input
     #[arg(long, value_name = "FILE")]
-    pub nodes: Option<PathBuf>,
+    pub(crate) nodes: Option<PathBuf>,
     /// The folder at which relative paths in `options` start. By default the working folder.
     #[arg(skip)]
-    pub folder: PathBuf,
+    pub(crate) folder: PathBuf,
 }
 
 /// The method by which a command finds its nodes.

@@ -203,7 +203,7 @@ impl CommandError {
     }
 
     /// Returns the verdict.
-    pub fn verdict(&self) -> Verdict {
+    pub(crate) fn verdict(&self) -> Verdict {
         match self {
             Self::Job(JobError::InUse { .. } | JobError::StillActing { .. }) | Self::Unfinished => {
                 Verdict::Partial

@@ -20,7 +20,7 @@ use crate::console::Console;
 use crate::ddl::find;
 use crate::environment::Environment;
 use crate::options::Options;
-use crate::render::{facts_text_in, finished_line, footer, tally, verbose_footer};
+use crate::render::{facts_text, finished_line, footer, tally, verbose_footer};
 use crate::results::Results;
 use crate::rpc::Call;
 
@@ -34,25 +34,25 @@ pub struct FactsArgs {
     #[command(flatten)]
     pub connect: ConnectArgs,
     /// The name of the fact, for example os.family
-    pub fact: String,
+    pub(crate) fact: String,
     /// The filter options.
     #[command(flatten)]
-    pub filter: FilterArgs,
+    pub(crate) filter: FilterArgs,
     /// The discovery options.
     #[command(flatten)]
-    pub discovery: DiscoveryArgs,
+    pub(crate) discovery: DiscoveryArgs,
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
     /// List the nodes with each value
     #[arg(short = 'n', long)]
-    pub show_nodes: bool,
+    pub(crate) show_nodes: bool,
     /// Show the most frequent values first
     #[arg(short = 'r', long)]
-    pub reverse: bool,
+    pub(crate) reverse: bool,
     /// List the nodes, and show all statistics
     #[arg(short = 'v', long)]
-    pub verbose: bool,
+    pub(crate) verbose: bool,
     #[command(flatten)]
     reach: ReachArgs,
     #[command(flatten)]
@@ -126,7 +126,7 @@ impl FactsArgs {
             return Ok(session.console.print(&self.format.write(&counts, 2))?);
         }
         let nodes = self.show_nodes || self.verbose;
-        let report = facts_text_in(session.layout(), &self.fact, &counts, nodes, self.reverse);
+        let report = facts_text(session.layout(), &self.fact, &counts, nodes, self.reverse);
         let render = if self.verbose { verbose_footer } else { footer };
         let footer = render(&results.stats, session.console.style);
         let missing = fleet.found.reach.shortfall.missing().footer();

@@ -38,16 +38,16 @@ pub struct FindArgs {
     pub connect: ConnectArgs,
     /// The filter options.
     #[command(flatten)]
-    pub filter: FilterArgs,
+    pub(crate) filter: FilterArgs,
     /// The discovery options.
     #[command(flatten)]
-    pub discovery: DiscoveryArgs,
+    pub(crate) discovery: DiscoveryArgs,
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
     /// Also show the node count and the time taken
     #[arg(short = 'v', long)]
-    pub verbose: bool,
+    pub(crate) verbose: bool,
     /// The region of a gateway near the client. An inventory uses it as the name of the client's own
     /// region if neither the configuration nor a gateway on its broker names that, and if no answer came
     /// from this region through a gateway.

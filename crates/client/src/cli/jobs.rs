@@ -12,11 +12,11 @@ use std::process::ExitCode;
 use antiphon_wire::Identity;
 use clap::{Args, Subcommand};
 
-pub use dismiss::DismissArgs;
+pub(crate) use dismiss::DismissArgs;
 use document::ListedJob;
 pub use document::{JobDocument, JobsDocument};
 use forget::ForgetArgs;
-pub use retry::RetryArgs;
+pub(crate) use retry::RetryArgs;
 use text::Notices;
 
 use super::options::UnusedLabArgs;
@@ -40,17 +40,17 @@ const NAMED: usize = 100;
 pub struct JobsArgs {
     /// The command for one job. Without one, the jobs are listed.
     #[command(subcommand)]
-    pub command: Option<JobsCommand>,
+    pub(crate) command: Option<JobsCommand>,
     /// The output options.
     #[command(flatten)]
-    pub format: FormatArgs,
+    pub(crate) format: FormatArgs,
     #[command(flatten)]
     _lab: UnusedLabArgs,
 }
 
 /// The commands for one job.
 #[derive(Clone, Debug, Subcommand)]
-pub enum JobsCommand {
+pub(crate) enum JobsCommand {
     /// Show a job's nodes, grouped by state
     Show(JobArgs),
     /// Let the next run repeat the action on failed, silent or named nodes; without names, also release a hold
@@ -63,12 +63,12 @@ pub enum JobsCommand {
 
 /// Options of a command for one job.
 #[derive(Clone, Debug, Default, Args)]
-pub struct JobArgs {
+pub(crate) struct JobArgs {
     /// The name of the job
-    pub name: String,
+    pub(crate) name: String,
     /// The output options.
     #[command(flatten)]
-    pub format: FormatArgs,
+    pub(crate) format: FormatArgs,
     #[command(flatten)]
     _lab: UnusedLabArgs,
 }

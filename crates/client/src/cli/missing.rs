@@ -1,20 +1,8 @@
-//! Regions and nodes that did not answer a ping.
+//! Regions that did not answer a ping.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_wire::Collective;
-
-/// The answers to a ping that was sent to all nodes of a collective.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PingedNodes {
-    /// The collective.
-    pub collective: Collective,
-    /// The names of the nodes that answered.
-    pub answered: BTreeSet<String>,
-    /// True if answers were still arriving when the time was up. Then missing nodes may only be
-    /// late.
-    pub cut_off: bool,
-}
 
 /// The regions whose nodes should answer a ping, as a gateway knows them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -54,29 +54,29 @@ impl ConnectArgs {
 
 /// The options that select nodes.
 #[derive(Clone, Debug, Default, Args)]
-pub struct FilterArgs {
+pub(crate) struct FilterArgs {
     /// Only nodes with this fact: name=value, with one of the operators = == != < <= > >= =~; the
     /// value can be a /regex/
     #[arg(short = 'F', long = "wf", value_name = "FACT")]
-    pub facts: Vec<String>,
+    pub(crate) facts: Vec<String>,
     /// Only nodes with this configuration management class; can be a /regex/
     #[arg(short = 'C', long = "wc", value_name = "CLASS")]
-    pub classes: Vec<String>,
+    pub(crate) classes: Vec<String>,
     /// Only nodes with this agent; can be a /regex/
     #[arg(short = 'A', long = "wa", value_name = "AGENT")]
-    pub agents: Vec<String>,
+    pub(crate) agents: Vec<String>,
     /// Only nodes with this name; can be a /regex/
     #[arg(short = 'I', long = "wi", value_name = "IDENTITY")]
-    pub identities: Vec<String>,
+    pub(crate) identities: Vec<String>,
     /// Only nodes with these facts and classes, separated by spaces
     #[arg(short = 'W', long = "with", value_name = "FILTER")]
-    pub combined: Vec<String>,
+    pub(crate) combined: Vec<String>,
     /// Only nodes whose agents, classes and facts match this expression
     #[arg(short = 'S', long = "select", value_name = "EXPR")]
-    pub compound: Option<String>,
+    pub(crate) compound: Option<String>,
     /// The collective to send the request to [default: the main collective]
     #[arg(short = 'T', long = "target", value_name = "COLLECTIVE")]
-    pub target: Option<String>,
+    pub(crate) target: Option<String>,
 }
 
 impl FilterArgs {
@@ -233,15 +233,15 @@ pub(super) struct UnusedLabArgs {
 pub struct FormatArgs {
     /// The output format
     #[arg(short = 'o', long = "output", value_enum, default_value = "table")]
-    pub output: Format,
+    pub(crate) output: Format,
     /// The same as -o json
     #[arg(short = 'j', long)]
-    pub json: bool,
+    pub(crate) json: bool,
 }
 
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum Format {
+pub(crate) enum Format {
     /// Text.
     #[default]
     Table,

@@ -14,13 +14,13 @@ use super::names::plain_names;
 use super::options::{ReachArgs, seconds};
 use super::reach::{Purpose, Reach};
 use super::{
-    CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, PingedNodes, Verdict,
-    conclude, end, public_result, with_client,
+    CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, Verdict, conclude, end,
+    public_result, with_client,
 };
 use crate::cli::session::Session;
 use crate::client::Client;
 use crate::console::Console;
-use crate::discovery::{Continue, Pong, WINDOW};
+use crate::discovery::{Continue, Pong};
 use crate::environment::Environment;
 use crate::fabric::{Missing, MissingRegion};
 use crate::filter::named_by;
@@ -39,23 +39,23 @@ pub struct PingArgs {
     pub connect: ConnectArgs,
     /// The filter options.
     #[command(flatten)]
-    pub filter: FilterArgs,
+    pub(crate) filter: FilterArgs,
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
     /// Stop after this many replies
     // A ping that ends early cannot show which nodes it has missed.
     #[arg(long, value_name = "N", conflicts_with = "strict")]
-    pub expect: Option<usize>,
+    pub(crate) expect: Option<usize>,
     /// How long to wait for replies, in seconds [default: the discovery timeout]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    pub timeout: Option<Duration>,
+    pub(crate) timeout: Option<Duration>,
     /// Show only the names of the nodes
     #[arg(long)]
-    pub names: bool,
+    pub(crate) names: bool,
     /// Show only the statistics
     #[arg(long, conflicts_with = "names")]
-    pub silent: bool,
+    pub(crate) silent: bool,
     #[command(flatten)]
     reach: ReachArgs,
 }
@@ -66,31 +66,13 @@ impl PingArgs {
         self.reach.options()
     }
 
-    /// Pings the nodes and prints their answers.
-    pub async fn run(self, console: &mut Console, environment: &Environment) -> ExitCode {
-        Box::pin(self.run_expecting(console, environment, async { ExpectedRegions::default() }))
-            .await
-    }
-
-    /// Like [`run`](Self::run), but also fails if no node of an expected region answers. Awaits the
-    /// expected regions after the ping, and only if all nodes were asked and no gateway has receipts.
-    pub async fn run_expecting(
+    /// Pings the nodes and prints their answers. Fails if no node of an expected region answers. Awaits
+    /// the expected regions after the ping, and only if all nodes were asked and no gateway has receipts.
+    pub async fn run(
         self,
         console: &mut Console,
         environment: &Environment,
         expected: impl Future<Output = ExpectedRegions>,
-    ) -> ExitCode {
-        self.run_explaining(console, environment, expected, async |_| None).await
-    }
-
-    /// Like [`run_expecting`](Self::run_expecting), and ends with a message about the nodes that did
-    /// not answer. `explain` returns it for the answers, and is called only if all nodes were asked.
-    pub async fn run_explaining(
-        self,
-        console: &mut Console,
-        environment: &Environment,
-        expected: impl Future<Output = ExpectedRegions>,
-        explain: impl AsyncFnOnce(PingedNodes) -> Option<String>,
     ) -> ExitCode {
         let environment = &environment.with_options(self.options());
         let start = Instant::now();
@@ -124,13 +106,6 @@ impl PingArgs {
                 return Ok(exit);
             }
             advise_on_silent_regions(&with_silent(&reach.shortfall, &silent), console);
-            let timeout = self.timeout.unwrap_or(client.config.discovery_timeout);
-            let last = outcome.answers.iter().map(|answer| answer.delay).max();
-            let cut_off = last.is_some_and(|last| last + WINDOW >= timeout);
-            let answered = outcome.answers.into_iter().map(|answer| answer.sender).collect();
-            if let Some(text) = explain(PingedNodes { collective, answered, cut_off }).await {
-                console.say(&text);
-            }
             Ok(exit)
         };
         with_client(&self.connect, console, environment, work).await

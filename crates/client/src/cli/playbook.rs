@@ -24,12 +24,14 @@ use antiphon_errors::Exit;
 use antiphon_text::read_sound_text;
 use clap::{Args, Subcommand};
 
-pub use begin::RunPlaybookArgs;
+pub(crate) use begin::RunPlaybookArgs;
 use error::PlaybookError;
 pub(super) use finish::{holds_nodes, review_content, review_job};
-pub use plan::{CheckArgs, PlanArgs, PlanDocument};
-pub use resume::{ResumeArgs, StopArgs, UndoArgs};
-pub use show::{ListRunsArgs, RunsDocument, ShowRunArgs};
+pub use plan::PlanDocument;
+pub(crate) use plan::{CheckArgs, PlanArgs};
+pub(crate) use resume::{ResumeArgs, StopArgs, UndoArgs};
+pub use show::RunsDocument;
+pub(crate) use show::{ListRunsArgs, ShowRunArgs};
 pub use simulate::{SimulatePlaybookArgs, SimulationDocument};
 pub use virtual_fleet::VirtualRegion;
 
@@ -111,21 +113,21 @@ fn end(result: Result<Exit, PlaybookError>, console: &mut Console) -> ExitCode {
 pub struct FileArgs {
     /// The playbook file
     #[arg(value_name = "FILE")]
-    pub file: PathBuf,
+    pub(crate) file: PathBuf,
     /// The playbook's inputs, as name=value
     #[arg(value_name = "NAME=VALUE")]
-    pub inputs: Vec<String>,
+    pub(crate) inputs: Vec<String>,
 }
 
 /// The options that choose the source of tasks.
 #[derive(Clone, Debug, Default, Args)]
-pub struct TasksFromArgs {
+pub(crate) struct TasksFromArgs {
     /// The Puppet Server to get the tasks from [default: as configured]
     #[arg(long, value_name = "URL", conflicts_with = "modules")]
-    pub server: Option<String>,
+    pub(crate) server: Option<String>,
     /// Read the tasks from these module directories instead of a Puppet Server
     #[arg(long, value_name = "DIR[:DIR]", value_delimiter = ':')]
-    pub modules: Vec<PathBuf>,
+    pub(crate) modules: Vec<PathBuf>,
 }
 
 impl TasksFromArgs {

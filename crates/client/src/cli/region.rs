@@ -40,16 +40,6 @@ pub(super) async fn of_gateways(client: &mut Client) -> Option<String> {
 }
 
 impl ConnectArgs {
-    /// Returns the client's own region: the option `--region` for a lab, otherwise the configured
-    /// region, otherwise `local`.
-    pub fn own_region(
-        &self,
-        config: &Config,
-        environment: &Environment,
-    ) -> Result<String, ConfigError> {
-        Ok(self.configured_region(config, environment)?.unwrap_or_else(|| LOCAL.to_owned()))
-    }
-
     /// Returns the client's own region, if an option or the configuration names it.
     pub(super) fn configured_region(
         &self,

@@ -41,47 +41,47 @@ pub struct ReqArgs {
     #[command(flatten)]
     pub connect: ConnectArgs,
     /// The agent; without an action, its actions are listed
-    pub agent: String,
+    pub(crate) agent: String,
     /// The action to run; add -h to see its inputs
-    pub action: String,
+    pub(crate) action: String,
     /// The action's inputs, as name=value
     #[arg(value_name = "NAME=VALUE")]
-    pub inputs: Vec<String>,
+    pub(crate) inputs: Vec<String>,
     /// The filter options.
     #[command(flatten)]
-    pub filter: FilterArgs,
+    pub(crate) filter: FilterArgs,
     /// The discovery options.
     #[command(flatten)]
-    pub discovery: DiscoveryArgs,
+    pub(crate) discovery: DiscoveryArgs,
     /// The limit and batch options.
     #[command(flatten)]
-    pub batch: BatchArgs,
+    pub(crate) batch: BatchArgs,
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
     /// Which replies to show [default: as the agent's DDL specifies]
     #[arg(long, value_enum, value_name = "WHICH", conflicts_with_all = ["group", "group_by"])]
-    pub display: Option<DisplayArg>,
+    pub(crate) display: Option<DisplayArg>,
     /// Print only the names of the nodes that replied, including failed ones, or of those that
     /// --display selects
     #[arg(long, conflicts_with_all = ["json", "output", "verbose", "reply_to", "group", "group_by"])]
-    pub senders: bool,
+    pub(crate) senders: bool,
     /// Sort the replies by node name
     #[arg(long)]
-    pub sort: bool,
+    pub(crate) sort: bool,
     /// Show each reply's data as it was received, and all statistics
     #[arg(short = 'v', long)]
-    pub verbose: bool,
+    pub(crate) verbose: bool,
     /// Do not show a progress bar
     #[arg(long = "np")]
-    pub no_progress: bool,
+    pub(crate) no_progress: bool,
     /// How long to wait for the replies of each batch, in seconds [default: the agent's timeout
     /// plus the discovery timeout]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    pub timeout: Option<Duration>,
+    pub(crate) timeout: Option<Duration>,
     /// Have the nodes send their replies to this subject, and do not wait for them
     #[arg(long, value_name = "SUBJECT", conflicts_with_all = ["group", "group_by"])]
-    pub reply_to: Option<String>,
+    pub(crate) reply_to: Option<String>,
     /// For puppet runonce and shell start: follow each run or command to its end, and count a node as done
     /// only if it has succeeded. For these and for shell run, --batch then starts the next node as soon as
     /// one has finished
@@ -107,30 +107,30 @@ pub struct ReqArgs {
 
 /// The options that limit how many nodes are asked, and how many at once.
 #[derive(Clone, Debug, Default, Args)]
-pub struct BatchArgs {
+pub(crate) struct BatchArgs {
     /// Send the request to this many nodes at a time, such as 20 or 10%
     #[arg(long, value_name = "SIZE", value_parser = batch_size)]
-    pub batch: Option<Count>,
+    pub(crate) batch: Option<Count>,
     /// The pause between two batches, in seconds [default: 1]
     #[arg(long, value_name = "SECONDS", value_parser = seconds, requires = "batch")]
-    pub batch_sleep: Option<Duration>,
+    pub(crate) batch_sleep: Option<Duration>,
     /// Send the request to at most this many nodes, such as 10 or 10%. With --job, the limit covers
     /// all runs together
     #[arg(long, value_name = "LIMIT")]
-    pub limit: Option<String>,
+    pub(crate) limit: Option<String>,
     /// Choose the nodes for --limit at random; the same seed chooses the same nodes
     #[arg(long, value_name = "SEED", requires = "limit")]
-    pub limit_seed: Option<u64>,
+    pub(crate) limit_seed: Option<u64>,
     /// Do not send the request to further nodes while more than N nodes have failed or not replied, such
     /// as 0, 10 or 5%. Needs --batch or --job. Implies --wait for puppet runonce and shell start [default:
     /// stop batches of commands, service starts, Puppet runs and tasks once most nodes have failed]
     #[arg(long, value_name = "N")]
-    pub stop_at: Option<String>,
+    pub(crate) stop_at: Option<String>,
 }
 
 /// The answers to show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum DisplayArg {
+pub(crate) enum DisplayArg {
     /// Successful replies.
     Ok,
     /// Failed replies.

@@ -11,11 +11,13 @@ use std::process::ExitCode;
 
 use clap::Subcommand;
 
-pub use list::{ListArgs, TasksDocument};
-pub use run::RunArgs;
-pub use show::{ShowArgs, TaskDocument};
-pub use source::TaskSourceArgs;
-pub use status::StatusArgs;
+pub(crate) use list::ListArgs;
+pub use list::TasksDocument;
+pub(crate) use run::RunArgs;
+pub(crate) use show::ShowArgs;
+pub use show::TaskDocument;
+pub(crate) use source::TaskSourceArgs;
+pub(crate) use status::StatusArgs;
 
 use crate::console::Console;
 use crate::environment::Environment;

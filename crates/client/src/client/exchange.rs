@@ -126,7 +126,7 @@ impl Client {
     }
 
     /// Opens an exchange with a request id that the caller chose.
-    pub async fn open_as(
+    pub(crate) async fn open_as(
         &mut self,
         id: RequestId,
         collective: &Collective,
@@ -369,7 +369,7 @@ impl Exchange<'_> {
     }
 
     /// Waits for `pause`. Returns false if the user interrupts the command in the meantime.
-    pub async fn pause(&self, pause: Duration) -> bool {
+    pub(crate) async fn pause(&self, pause: Duration) -> bool {
         tokio::select! {
             biased;
             () = self.client.stop.cancelled() => false,
@@ -378,7 +378,7 @@ impl Exchange<'_> {
     }
 
     /// Waits until the broker has processed everything that was sent.
-    pub async fn flush(&mut self) -> Result<(), ConnectionError> {
+    pub(crate) async fn flush(&mut self) -> Result<(), ConnectionError> {
         self.client.connection.flush().await
     }
 

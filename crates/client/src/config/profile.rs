@@ -124,26 +124,6 @@ impl Profile {
         }
     }
 
-    /// Returns the configuration alone. Fails if the profile contains more than that.
-    pub(super) fn into_config(self) -> Result<Config, ConfigError> {
-        let plain = Self {
-            colour: self.colour,
-            ask_gateways: self.ask_gateways,
-            stores_unnamed_jobs: self.stores_unnamed_jobs,
-            allow_missing_regions: self.allow_missing_regions.clone(),
-            legacy_certificates: self.legacy_certificates,
-            sources: self.sources.clone(),
-            ignored_lines: self.ignored_lines.clone(),
-            ignored_batch_size: self.ignored_batch_size,
-            ..Self::from(self.config.clone())
-        };
-        if self == plain {
-            return Ok(self.config);
-        }
-        let rules = "the file contains rules that only Profile::load can read".to_owned();
-        Err(self.invalid(rules))
-    }
-
     fn invalid(&self, problem: String) -> ConfigError {
         ConfigError::Invalid { path: self.config.origin.clone(), problems: vec![problem] }
     }

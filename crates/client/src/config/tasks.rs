@@ -50,7 +50,7 @@ impl TaskSettings {
 
     /// Looks up the DNS records, if there are any to look up. Their first server replaces the
     /// configured one, as in `mco tasks`.
-    pub async fn look_up(mut self) -> Self {
+    pub(crate) async fn look_up(mut self) -> Self {
         let Some(srv) = &self.srv else { return self };
         let servers = srv.look_up().await.unwrap_or_default();
         if let Some(server) = servers.first() {

@@ -128,7 +128,7 @@ struct Entry {
 
 impl ListFormat {
     /// Returns the format that the extension of a file name suggests.
-    pub fn of_file(path: &Path) -> Self {
+    pub(crate) fn of_file(path: &Path) -> Self {
         let end = path.extension().and_then(|end| end.to_str()).unwrap_or_default();
         match end.to_lowercase().as_str() {
             "json" => Self::Json,
@@ -147,7 +147,11 @@ impl Syntax {
 }
 
 /// Parses a list. `origin` is only used in messages.
-pub fn parse_list(text: &str, format: ListFormat, origin: &Path) -> Result<Discovered, ListError> {
+pub(crate) fn parse_list(
+    text: &str,
+    format: ListFormat,
+    origin: &Path,
+) -> Result<Discovered, ListError> {
     let names = Names::parse(text, format, Purpose::Ask, origin)?;
     let mut discovered =
         Discovered { troubles: names.left_out, gaps: names.gaps, ..Discovered::default() };

@@ -19,7 +19,7 @@ const NUMBER: &str = "^[-+]?[0-9]+([.][0-9]+)?(e[-+]?[0-9]+)?$";
 ///
 /// `=` becomes `==`, `=<` becomes `<=`, `=>` becomes `>=`, and `=` before a regular expression
 /// becomes `=~`.
-pub fn parse_fact(text: &str) -> Result<FactFilter, FactFilterError> {
+pub(crate) fn parse_fact(text: &str) -> Result<FactFilter, FactFilterError> {
     let malformed = || FactFilterError { text: text.to_owned() };
     let (start, operator) =
         regex_operator(text).or_else(|| last_operator(text)).ok_or_else(malformed)?;

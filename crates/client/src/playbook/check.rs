@@ -38,7 +38,7 @@ pub fn check(playbook: &Playbook, values: &Values, libraries: &[PathBuf]) -> Vec
 }
 
 /// Returns the timeout of each agent that a playbook uses, with `more` time for the transport.
-pub fn timeouts(
+pub(crate) fn timeouts(
     playbook: &Playbook,
     libraries: &[PathBuf],
     more: Duration,

@@ -18,7 +18,7 @@ pub(crate) fn unfinished_nodes(nodes: &[Name]) -> String {
 }
 
 /// Describes an event on one line.
-pub fn told(news: &News) -> String {
+pub(crate) fn told(news: &News) -> String {
     match news {
         News::StepSkipped { step, why } => format!("{step}: skipped, {why}"),
         News::StepEnded { step, purpose, good, unknown, failed } => {

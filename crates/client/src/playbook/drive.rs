@@ -20,7 +20,7 @@ use serde_json::{Map, Value, json};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-pub use error::DriveError;
+pub(crate) use error::DriveError;
 pub use watcher::{Question, Watcher};
 
 use self::followed_action::{FollowedAction, JournaledStarts};

@@ -16,7 +16,7 @@ const YAML_LIMITS: YamlLimits = YamlLimits { items: 3_000_000, maps: 250_000 };
 /// The reason why an input could not be read from the source that the playbook names.
 #[derive(Debug, thiserror::Error)]
 #[error("input {name:?}: {detail}; to set it directly, add {name}=VALUE")]
-pub struct OriginError {
+pub(crate) struct OriginError {
     /// The input.
     pub name: String,
     /// The cause.
@@ -43,7 +43,7 @@ impl From<String> for Failure {
 /// # Errors
 /// Returns an error for the first input that cannot be read and has no default value, or whose file is
 /// too large.
-pub fn find_inputs(
+pub(crate) fn find_inputs(
     playbook: &Playbook,
     mut given: BTreeMap<String, String>,
     folder: &Path,

@@ -283,7 +283,7 @@ impl Report {
     }
 
     /// Returns a short name for the state.
-    pub fn state_word(&self) -> &'static str {
+    pub(crate) fn state_word(&self) -> &'static str {
         self.state.word(self.skipped.len())
     }
 

@@ -136,7 +136,7 @@ pub struct Folder {
 
 /// The journal of a run, opened for writing. Only one process can have it open.
 #[derive(Debug)]
-pub struct Journal {
+pub(crate) struct Journal {
     file: File,
     path: PathBuf,
 }
@@ -386,7 +386,7 @@ impl Folder {
     }
 
     /// Opens the journal for writing.
-    pub fn open_journal(&self) -> Result<Journal, StoreError> {
+    pub(crate) fn open_journal(&self) -> Result<Journal, StoreError> {
         let path = self.path.join("journal.jsonl");
         let file = OpenOptions::new().create(true).read(true).append(true).mode(0o600).open(&path);
         let file = file.map_err(failed("open", &path))?;
@@ -419,36 +419,36 @@ impl Folder {
     }
 
     /// Asks the process that executes the run to stop it.
-    pub fn ask_to_stop(&self, reason: &str) -> Result<(), StoreError> {
+    pub(crate) fn ask_to_stop(&self, reason: &str) -> Result<(), StoreError> {
         write(&self.path.join("stop"), reason.as_bytes())
     }
 
     /// Returns the reason of a stop request. `None` if there is no request.
-    pub fn stop_reason(&self) -> Option<String> {
+    pub(crate) fn stop_reason(&self) -> Option<String> {
         fs::read_to_string(self.path.join("stop")).ok()
     }
 
     /// Removes a stop request.
-    pub fn clear_stop(&self) {
+    pub(crate) fn clear_stop(&self) {
         fs::remove_file(self.path.join("stop")).ok();
     }
 
     /// Stores the report of the run.
-    pub fn write_report(&self, json: &str) -> Result<(), StoreError> {
+    pub(crate) fn write_report(&self, json: &str) -> Result<(), StoreError> {
         write(&self.path.join("report.json"), json.as_bytes())
     }
 }
 
 impl Journal {
     /// Adds a record.
-    pub fn write(&mut self, record: &Record) -> Result<(), StoreError> {
+    pub(crate) fn write(&mut self, record: &Record) -> Result<(), StoreError> {
         let line = journal::line(record)
             .map_err(|source| StoreError::Damaged { path: self.path.clone(), source })?;
         self.file.write_all(line.as_bytes()).map_err(failed("write", &self.path))
     }
 
     /// Waits until all records are on the disk.
-    pub fn sync(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn sync(&mut self) -> Result<(), StoreError> {
         self.file.sync_data().map_err(failed("write", &self.path))
     }
 }

@@ -112,7 +112,7 @@ pub(super) fn answer(outcome: &Outcome) -> Answer {
 }
 
 /// Returns true if a playbook runs tasks.
-pub fn has_tasks(playbook: &Playbook) -> bool {
+pub(crate) fn has_tasks(playbook: &Playbook) -> bool {
     let is_task = |request: &Request| matches!(request, Request::Task { .. });
     playbook.all_steps().iter().any(|step| step.requests().any(is_task))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Formats a duration in Go's notation, rounded to milliseconds: `542ms`, `2.1s`, `1m2.5s`,
 /// `1h0m3s`.
-pub fn short(duration: Duration) -> String {
+pub(crate) fn short(duration: Duration) -> String {
     let ms = whole_ms(duration);
     if ms < 1000 {
         return format!("{ms}ms");
@@ -24,7 +24,7 @@ pub fn short(duration: Duration) -> String {
 }
 
 /// Returns a duration in milliseconds, rounded to the nearest one.
-pub fn whole_ms(duration: Duration) -> u128 {
+pub(crate) fn whole_ms(duration: Duration) -> u128 {
     (duration.as_micros() + 500) / 1000
 }
 

@@ -12,7 +12,7 @@ use crate::text::{clean, column};
 
 /// The nodes that have a certain value of the fact.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct FactCount {
+pub(crate) struct FactCount {
     /// The number of nodes.
     pub count: usize,
     /// The names of the nodes, sorted.
@@ -21,7 +21,7 @@ pub struct FactCount {
 
 /// Counts the values in the successful replies of `rpcutil get_fact`. A missing fact counts as
 /// `nil`.
-pub fn tally(replies: &[RpcReply]) -> BTreeMap<String, FactCount> {
+pub(crate) fn tally(replies: &[RpcReply]) -> BTreeMap<String, FactCount> {
     let mut counts = BTreeMap::<String, FactCount>::new();
     for reply in replies.iter().filter(|reply| reply.status.is_ok()) {
         let value = match reply.data.get("value") {
@@ -39,17 +39,7 @@ pub fn tally(replies: &[RpcReply]) -> BTreeMap<String, FactCount> {
 
 /// Formats the counts as text, starting with the rarest value, or with the most frequent one if
 /// `reverse` is set. With `nodes`, lists the names of the nodes too.
-pub fn facts_text(
-    fact: &str,
-    counts: &BTreeMap<String, FactCount>,
-    nodes: bool,
-    reverse: bool,
-) -> String {
-    facts_text_in(Layout::default(), fact, counts, nodes, reverse)
-}
-
-/// Formats the counts as [`facts_text`] does, for a terminal or a pipe.
-pub(crate) fn facts_text_in(
+pub(crate) fn facts_text(
     layout: Layout,
     fact: &str,
     counts: &BTreeMap<String, FactCount>,
@@ -73,11 +63,6 @@ pub(crate) fn facts_text_in(
     }
     out.push('\n');
     out
-}
-
-/// Formats the counts as JSON: `{"<value>": {"count", "identities"}}`, indented by two spaces.
-pub fn facts_json(counts: &BTreeMap<String, FactCount>) -> String {
-    antiphon_output::document::json(counts, 2)
 }
 
 #[cfg(test)]
@@ -118,14 +103,14 @@ mod tests {
             reply("n4", 1, json!("mt")),
         ]);
         assert_eq!(
-            facts_text("country", &counts, false, false),
+            facts_text(Layout::default(), "country", &counts, false, false),
             "Report for fact: country\n\n  nil found 1 times\n  mt  found 2 times\n\n"
         );
         assert_eq!(
-            facts_text("country", &counts, true, true),
+            facts_text(Layout::default(), "country", &counts, true, true),
             "Report for fact: country\n\n  mt  found 2 times\n\n    n1\n    n2\n\n  nil found 1 times\n\n    n3\n\n\n"
         );
-        let json: Value = serde_json::from_str(&facts_json(&counts)).unwrap();
+        let json = serde_json::to_value(&counts).unwrap();
         assert_eq!(
             json,
             json!({"mt": {"count": 2, "identities": ["n1", "n2"]},

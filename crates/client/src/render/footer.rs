@@ -35,7 +35,7 @@ pub(crate) fn finished_line(stats: &Stats, style: Style) -> String {
 }
 
 /// Formats all statistics, with the names of all nodes.
-pub fn verbose_footer(stats: &Stats, style: Style) -> String {
+pub(crate) fn verbose_footer(stats: &Stats, style: Style) -> String {
     let rows = [
         ("Nodes", format!("{} / {}", stats.responses(), stats.discovered)),
         ("Pass / Fail", format!("{} / {}", stats.ok, stats.failed)),

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use antiphon_output::document::json;
 use serde::Serialize;
 
 use super::Context;
@@ -10,7 +9,7 @@ use super::duration::whole_ms;
 
 /// One answer to a discovery ping.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PingAnswer {
+pub(crate) struct PingAnswer {
     /// The name of the node.
     pub sender: String,
     /// The time from the publication to the answer.
@@ -19,7 +18,7 @@ pub struct PingAnswer {
 
 /// All answers to a discovery ping.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PingOutcome {
+pub(crate) struct PingOutcome {
     /// The answers in order of arrival, including duplicates.
     pub answers: Vec<PingAnswer>,
     /// The time from the start of the program to the publication.
@@ -43,12 +42,12 @@ struct Reply<'a> {
 }
 
 /// Formats one answer.
-pub fn ping_line(answer: &PingAnswer) -> String {
+pub(crate) fn ping_line(answer: &PingAnswer) -> String {
     format!("{:<40} time={} ms\n", answer.sender, whole_ms(answer.delay))
 }
 
 /// Formats the statistics after the last answer.
-pub fn ping_summary(outcome: &PingOutcome) -> String {
+pub(crate) fn ping_summary(outcome: &PingOutcome) -> String {
     let delays: Vec<_> = outcome.answers.iter().map(|answer| answer.delay).collect();
     let mut out = String::from("\n---- ping statistics ----\n");
     if let (Some(max), Some(min)) = (delays.iter().max(), delays.iter().min()) {
@@ -66,15 +65,10 @@ pub fn ping_summary(outcome: &PingOutcome) -> String {
     out
 }
 
-/// Returns the answers as JSON: `replies` with `sender` and `time` in nanoseconds, and their
+/// Returns the answers as a document: `replies` with `sender` and `time` in nanoseconds, and their
 /// `count`.
 ///
 /// Choria's own `ping` has no JSON output. The keys are those of Choria's other commands.
-pub fn ping_json(outcome: &PingOutcome) -> String {
-    json(&ping_document(outcome, Context::default()), 3)
-}
-
-/// Returns the document that [`ping_json`] writes.
 pub(crate) fn ping_document(outcome: &PingOutcome, context: Context) -> impl Serialize {
     let replies = outcome
         .answers
@@ -114,7 +108,7 @@ mod tests {
             ping_summary(&outcome),
             "\n---- ping statistics ----\n2 replies max: 31ms min: 30ms avg: 31ms overhead: 57ms\n"
         );
-        let json: serde_json::Value = serde_json::from_str(&ping_json(&outcome)).unwrap();
+        let json = serde_json::to_value(ping_document(&outcome, Context::default())).unwrap();
         assert_eq!(json["replies"][1]["time"], 31_000_000);
     }
 }

@@ -107,7 +107,7 @@ fn as_received(reply: &RpcReply) -> String {
 
 /// Returns the names of the nodes with selected replies, one on each line. Each name occurs once,
 /// at the position of its first reply.
-pub fn senders(results: &Results, action: &Action, show: Show) -> String {
+pub(crate) fn senders(results: &Results, action: &Action, show: Show) -> String {
     let mut seen = BTreeSet::new();
     let shown =
         results.replies.iter().filter(|reply| show.shows(action, results.has_succeeded(reply)));

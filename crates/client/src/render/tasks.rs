@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use antiphon_output::document::json;
 use antiphon_output::render;
 use antiphon_output::table::{Cell, Column, Table, Tone};
 use schemars::JsonSchema;
@@ -20,7 +19,7 @@ const STATES: [State; 5] =
 
 /// A task run, with the outcome of each node and its region.
 #[derive(Clone, Debug)]
-pub struct TaskRun<'a> {
+pub(crate) struct TaskRun<'a> {
     /// The id of the run.
     pub id: &'a TaskId,
     /// The outcomes. Each has the region of its node.
@@ -29,7 +28,7 @@ pub struct TaskRun<'a> {
 
 /// The number of nodes in each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct Tally {
+pub(crate) struct Tally {
     /// All nodes that were asked.
     nodes: usize,
     /// Nodes where the task succeeded.
@@ -110,7 +109,7 @@ impl Tally {
 
 impl TaskRun<'_> {
     /// Counts the nodes in each state, in total and for each region.
-    pub fn tally(&self) -> (Tally, BTreeMap<&str, Tally>) {
+    pub(crate) fn tally(&self) -> (Tally, BTreeMap<&str, Tally>) {
         let (mut total, mut regions) = (Tally::default(), BTreeMap::<_, Tally>::new());
         for (region, outcome) in &self.outcomes {
             total.add(outcome.state);
@@ -119,12 +118,7 @@ impl TaskRun<'_> {
         (total, regions)
     }
 
-    /// Returns the run as a JSON document.
-    pub fn json(&self) -> String {
-        json(&self.document(Context::default()), 2)
-    }
-
-    /// Returns the document that [`json`](Self::json) writes.
+    /// Returns the run as a document.
     pub(crate) fn document(&self, context: Context) -> TaskRunDocument<'_> {
         let (total, regions) = self.tally();
         let nodes = self.outcomes.iter().map(|(region, outcome)| Node {
@@ -156,7 +150,7 @@ impl TaskRun<'_> {
     }
 
     /// Formats the output of the nodes, failures first. Shows only failures unless `all` is set.
-    pub fn nodes(&self, all: bool, style: Style) -> String {
+    pub(crate) fn nodes(&self, all: bool, style: Style) -> String {
         let good = |state| matches!(state, State::Succeeded | State::Running);
         let (good, bad): (Vec<_>, Vec<_>) = self
             .outcomes
@@ -168,7 +162,7 @@ impl TaskRun<'_> {
     }
 
     /// Formats a table with a row for each region and a column for each state.
-    pub fn summary(&self, style: Style) -> String {
+    pub(crate) fn summary(&self, style: Style) -> String {
         let (total, regions) = self.tally();
         let mut rows: Vec<(&str, Tally)> = regions.into_iter().collect();
         if rows.len() != 1 {

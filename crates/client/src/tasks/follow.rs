@@ -18,7 +18,7 @@ use crate::rpcutil::Rpcutil;
 /// Follows a run that the same caller started. Returns when all nodes have finished, the timeout
 /// has passed, or the user interrupts the command. The result contains one outcome for each node.
 /// Tasks that continue are [`State::Running`].
-pub async fn follow(
+pub(crate) async fn follow(
     client: &mut Client,
     id: &TaskId,
     collective: &Collective,
@@ -32,7 +32,7 @@ pub async fn follow(
 }
 
 /// Asks nodes once for the state of a run. A node that does not answer is [`State::Silent`].
-pub async fn look(
+pub(crate) async fn look(
     client: &mut Client,
     id: &TaskId,
     collective: &Collective,

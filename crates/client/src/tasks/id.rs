@@ -24,7 +24,7 @@ pub struct TaskIdError {
 
 impl TaskId {
     /// Creates a random id.
-    pub fn random() -> Result<Self, RequestError> {
+    pub(crate) fn random() -> Result<Self, RequestError> {
         new_request_id(Version::V1).map(Self)
     }
 

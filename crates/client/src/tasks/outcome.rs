@@ -63,7 +63,7 @@ pub enum State {
 
 impl State {
     /// Returns true if the state is final, so that the node need not be asked again.
-    pub fn is_over(self) -> bool {
+    pub(crate) fn is_over(self) -> bool {
         self != Self::Running
     }
 

@@ -80,7 +80,7 @@ pub async fn run(
 /// Runs a task like [`run`], but in batches. Each batch runs to its end before the next one starts.
 /// All nodes download the files first, so that problems with the files are found before the task
 /// runs anywhere.
-pub async fn run_in_batches(
+pub(crate) async fn run_in_batches(
     client: &mut Client,
     run: &Run<'_>,
     nodes: &[Identity],
@@ -125,7 +125,7 @@ pub async fn run_in_batches(
 
 /// Starts a task on nodes, but does not follow it. Where it was started, the state is
 /// [`State::Running`].
-pub async fn start_all(
+pub(crate) async fn start_all(
     client: &mut Client,
     run: &Run<'_>,
     nodes: &[Identity],
@@ -144,36 +144,6 @@ pub async fn start_all(
         note_results(client, run, &outcomes, NodeState::Done);
     }
     Ok(in_order(nodes, outcomes))
-}
-
-/// Asks nodes to download the files of a task. Returns the nodes that do not have the files, with
-/// the reason.
-///
-/// Nodes do not verify the downloaded files, but they report how many were missing. So a node
-/// that had to download files is asked again. If files are missing again, its server has
-/// another version of the task.
-pub async fn download(
-    client: &mut Client,
-    run: &Run<'_>,
-    nodes: &[Identity],
-    progress: &mut dyn FnMut(Event<'_>),
-) -> Result<Vec<Outcome>, TaskError> {
-    Asked::new(run)?.download(client, nodes, progress).await
-}
-
-/// Starts a task on nodes that have its files. Returns the nodes on which it does not run, with the
-/// reason.
-///
-/// A node that does not answer may have started the task, and is asked once more. This is safe,
-/// because a node never runs an id twice. For the same reason, a refusal can mean that the task
-/// is already running. So the nodes that refuse are asked for the state of the task.
-pub async fn start(
-    client: &mut Client,
-    run: &Run<'_>,
-    nodes: &[Identity],
-    progress: &mut dyn FnMut(Event<'_>),
-) -> Result<Vec<Outcome>, TaskError> {
-    Ok(Asked::new(run)?.start(client, nodes, progress).await?.refused)
 }
 
 /// Notes in this task's job why nodes could not get its files. A later run can still ask them.
@@ -230,7 +200,12 @@ fn unconfirmed_start(node: Identity) -> Outcome {
 }
 
 impl Asked<'_> {
-    /// See [`download`].
+    /// Asks nodes to download the files of a task. Returns the nodes that do not have the files, with
+    /// the reason.
+    ///
+    /// Nodes do not verify the downloaded files, but they report how many were missing. So a node
+    /// that had to download files is asked again. If files are missing again, its server has
+    /// another version of the task.
     async fn download(
         &mut self,
         client: &mut Client,
@@ -298,7 +273,12 @@ impl Asked<'_> {
         Ok(outcomes)
     }
 
-    /// See [`start`].
+    /// Starts a task on nodes that have its files. Returns the nodes on which it does not run, with the
+    /// reason.
+    ///
+    /// A node that does not answer may have started the task, and is asked once more. This is safe,
+    /// because a node never runs an id twice. For the same reason, a refusal can mean that the task
+    /// is already running. So the nodes that refuse are asked for the state of the task.
     async fn start(
         &mut self,
         client: &mut Client,

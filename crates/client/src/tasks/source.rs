@@ -28,7 +28,7 @@ pub enum SourceError {
 impl Source {
     /// Sets how long a request may wait for a busy Puppet Server: see [`Server::with_patience`].
     #[must_use]
-    pub fn with_patience(self, patience: Duration) -> Self {
+    pub(crate) fn with_patience(self, patience: Duration) -> Self {
         match self {
             Self::Server(server) => Self::Server(server.with_patience(patience)),
             Self::Modules(modules) => Self::Modules(modules),

@@ -59,7 +59,7 @@ pub(crate) fn load(
     environment: &Environment,
 ) -> Result<Config, ConfigError> {
     let federations: Vec<_> = federations.iter().map(|name| (*name).to_owned()).collect();
-    Config::load(source, &federations, environment)
+    Profile::load(source, &federations, environment).map(|profile| profile.config)
 }
 
 pub(crate) fn environment(variables: &[(&str, &str)]) -> Environment {
@@ -360,9 +360,7 @@ fn legacy_certificates_follow_the_provider_and_the_key() {
         ("plugin.security.provider = puppet", true),
     ] {
         let source = Source::File(files.write("client.conf", &format!("{CHORIA}\n{lines}\n")));
-        let profile =
-            antiphon_client::config::Profile::load(&source, &[], &environment(&[])).unwrap();
+        let profile = Profile::load(&source, &[], &environment(&[])).unwrap();
         assert_eq!(profile.legacy_certificates, expected, "{lines}");
-        load(&source, &[], &environment(&[])).expect("Config::load still reads such a file");
     }
 }

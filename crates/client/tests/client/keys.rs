@@ -74,8 +74,6 @@ fn rules_of_a_file_are_in_its_profile_and_never_lost_to_who_reads_a_configuratio
     assert!(profile.require_filter && !profile.colour && !profile.anonymous_tls);
     assert_eq!(profile.credentials.unwrap(), std::path::Path::new("/home/alice/user.creds"));
     assert_eq!(profile.tls.curves, ["X25519", "CurveP256"]);
-    let error = crate::config::load(&source, &[], &environment(&[])).unwrap_err();
-    assert!(one_line(&error).ends_with("the file contains rules that only Profile::load can read"));
 }
 
 #[test]

@@ -21,40 +21,40 @@ use crate::outcome::Leftovers;
 #[derive(Clone, Debug, Default, Args)]
 #[command(group = ArgGroup::new("what").required(true).multiple(true))]
 #[command(override_usage = "antiphon jobs dismiss [OPTIONS] <NAME> [NODE]...")]
-pub struct DismissArgs {
+pub(crate) struct DismissArgs {
     /// The job, and the output options.
     #[command(flatten)]
-    pub job: JobArgs,
+    pub(crate) job: JobArgs,
     /// The nodes to leave out
     #[arg(value_name = "NODE", group = "what")]
-    pub nodes: Vec<String>,
+    pub(crate) nodes: Vec<String>,
     /// All failed and disabled nodes, but not the undone ones
     #[arg(long, group = "what")]
-    pub failed: bool,
+    pub(crate) failed: bool,
     /// The failed nodes on which Puppet is disabled
     #[arg(long, group = "what")]
-    pub disabled: bool,
+    pub(crate) disabled: bool,
     /// All nodes whose steps were undone without a failure
     #[arg(long, group = "what")]
-    pub undone: bool,
+    pub(crate) undone: bool,
     /// All nodes that completed only part of a playbook
     #[arg(long, group = "what")]
-    pub passed: bool,
+    pub(crate) passed: bool,
     /// All nodes that were sent the request and have not replied
     #[arg(long, group = "what")]
-    pub silent: bool,
+    pub(crate) silent: bool,
     /// All nodes whose work was still running when last seen
     #[arg(long, group = "what")]
-    pub running: bool,
+    pub(crate) running: bool,
     /// All nodes that have not been sent the request yet
     #[arg(long, group = "what")]
-    pub missed: bool,
+    pub(crate) missed: bool,
     /// The missed nodes that may not match the filter, because they were offline during discovery
     #[arg(long, group = "what")]
-    pub may_not_match: bool,
+    pub(crate) may_not_match: bool,
     /// Stop searching this region, and leave out all its nodes that are not done
     #[arg(long, value_name = "REGION", group = "what")]
-    pub region: Option<String>,
+    pub(crate) region: Option<String>,
 }
 
 impl DismissArgs {

@@ -12,7 +12,7 @@ use crate::job::{Folder, JobError, JobName};
 
 /// Options of `antiphon jobs forget`.
 #[derive(Clone, Debug, Args)]
-pub struct ForgetArgs {
+pub(crate) struct ForgetArgs {
     /// The names of the jobs
     #[arg(value_name = "NAME", required = true)]
     names: Vec<String>,

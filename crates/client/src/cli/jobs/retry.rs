@@ -17,19 +17,19 @@ use crate::job::{Folder, Job, JobName, State, now_ms};
 
 /// Options of `antiphon jobs retry`.
 #[derive(Clone, Debug, Default, Args)]
-pub struct RetryArgs {
+pub(crate) struct RetryArgs {
     /// The job, and the output options.
     #[command(flatten)]
-    pub job: JobArgs,
+    pub(crate) job: JobArgs,
     /// The nodes that have failed, and those whose steps were undone [default: these, and those that a playbook left midway]
     #[arg(long)]
-    pub failed: bool,
+    pub(crate) failed: bool,
     /// The silent nodes and those with a running task; they may have run the action already
     #[arg(long)]
-    pub silent: bool,
+    pub(crate) silent: bool,
     /// The nodes that repeat the action; they must have been sent the request before, and must not be done
     #[arg(value_name = "NODE", conflicts_with_all = ["failed", "silent"])]
-    pub nodes: Vec<String>,
+    pub(crate) nodes: Vec<String>,
 }
 
 impl RetryArgs {

@@ -43,22 +43,22 @@ use crate::tasks::Source;
 pub struct RunPlaybookArgs {
     /// The playbook and its inputs.
     #[command(flatten)]
-    pub file: FileArgs,
+    pub(crate) file: FileArgs,
     /// The configuration options.
     #[command(flatten)]
     pub connect: ConnectArgs,
     /// The fact that contains a node's region [default: the region that its gateway reports]
     #[arg(long, value_name = "FACT")]
-    pub region_fact: Option<String>,
+    pub(crate) region_fact: Option<String>,
     /// The source of tasks.
     #[command(flatten)]
-    pub tasks: TasksFromArgs,
+    pub(crate) tasks: TasksFromArgs,
     /// Continue after each wave without asking
     #[arg(short = 'y', long)]
-    pub yes: bool,
+    pub(crate) yes: bool,
     /// The output options.
     #[command(flatten)]
-    pub format: FormatArgs,
+    pub(crate) format: FormatArgs,
     #[command(flatten)]
     pub(super) job: RunJobArgs,
 }

@@ -41,7 +41,7 @@ const NAMED_WITHOUT_FACT: usize = 20;
 pub struct CheckArgs {
     /// The playbook and its inputs, which may be incomplete.
     #[command(flatten)]
-    pub file: FileArgs,
+    pub(crate) file: FileArgs,
     /// The configuration options. The configuration names the folders with DDLs.
     #[command(flatten)]
     pub connect: ConnectArgs,
@@ -52,22 +52,22 @@ pub struct CheckArgs {
 pub struct PlanArgs {
     /// The playbook and its inputs.
     #[command(flatten)]
-    pub file: FileArgs,
+    pub(crate) file: FileArgs,
     /// The configuration options.
     #[command(flatten)]
     pub connect: ConnectArgs,
     /// The fact that contains a node's region [default: the region that its gateway reports]
     #[arg(long, value_name = "FACT")]
-    pub region_fact: Option<String>,
+    pub(crate) region_fact: Option<String>,
     /// The source of tasks.
     #[command(flatten)]
-    pub tasks: TasksFromArgs,
+    pub(crate) tasks: TasksFromArgs,
     /// List all nodes
     #[arg(short = 'v', long)]
-    pub verbose: bool,
+    pub(crate) verbose: bool,
     /// The output options.
     #[command(flatten)]
-    pub format: FormatArgs,
+    pub(crate) format: FormatArgs,
     #[command(flatten)]
     pub(super) targets: TargetArgs,
 }

@@ -20,24 +20,24 @@ use crate::playbook::{
 #[derive(Clone, Debug, Default, Args)]
 pub struct ResumeArgs {
     /// The run's name, or its first characters [default: the latest run]
-    pub run: Option<String>,
+    pub(crate) run: Option<String>,
     /// The run's secret inputs, as name=value
     #[arg(value_name = "NAME=VALUE")]
-    pub inputs: Vec<String>,
+    pub(crate) inputs: Vec<String>,
     /// What to do with nodes that may have run a step before the crash
     #[arg(long, value_enum, value_name = "WHAT")]
-    pub after_crash: Option<AfterCrashArg>,
+    pub(crate) after_crash: Option<AfterCrashArg>,
     /// Continue after each wave without asking
     #[arg(short = 'y', long)]
-    pub yes: bool,
+    pub(crate) yes: bool,
     /// The output options.
     #[command(flatten)]
-    pub format: FormatArgs,
+    pub(crate) format: FormatArgs,
 }
 
 /// The decision about nodes that may have executed a step before a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum AfterCrashArg {
+pub(crate) enum AfterCrashArg {
     /// Repeat the step on these nodes.
     Again,
     /// Skip the step on these nodes.
@@ -49,17 +49,17 @@ pub enum AfterCrashArg {
 pub struct UndoArgs {
     /// The options for resuming a run.
     #[command(flatten)]
-    pub resume: ResumeArgs,
+    pub(crate) resume: ResumeArgs,
 }
 
 /// Options of `antiphon playbook stop`.
 #[derive(Clone, Debug, Default, Args)]
 pub struct StopArgs {
     /// The run's name, or its first characters [default: the latest run]
-    pub run: Option<String>,
+    pub(crate) run: Option<String>,
     /// Pause the run when its current batch is finished; playbook resume continues it
     #[arg(long)]
-    pub after_batch: bool,
+    pub(crate) after_batch: bool,
 }
 
 /// The purpose for which an interrupted run is taken over.

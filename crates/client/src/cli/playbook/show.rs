@@ -33,7 +33,7 @@ const NAMED: usize = 20;
 pub struct ListRunsArgs {
     /// The output options.
     #[command(flatten)]
-    pub format: FormatArgs,
+    pub(crate) format: FormatArgs,
     #[command(flatten)]
     _lab: UnusedLabArgs,
 }
@@ -42,13 +42,13 @@ pub struct ListRunsArgs {
 #[derive(Clone, Debug, Default, Args)]
 pub struct ShowRunArgs {
     /// The run's name, or its first characters [default: the latest run]
-    pub run: Option<String>,
+    pub(crate) run: Option<String>,
     /// Write the report as an HTML page to this file
     #[arg(long, value_name = "FILE")]
-    pub html: Option<PathBuf>,
+    pub(crate) html: Option<PathBuf>,
     /// The output options.
     #[command(flatten)]
-    pub format: FormatArgs,
+    pub(crate) format: FormatArgs,
     #[command(flatten)]
     _lab: UnusedLabArgs,
 }

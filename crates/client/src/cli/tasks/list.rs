@@ -21,13 +21,13 @@ pub struct ListArgs {
     pub connect: ConnectArgs,
     /// The source of tasks.
     #[command(flatten)]
-    pub source: TaskSourceArgs,
+    pub(crate) source: TaskSourceArgs,
     /// Also show the description of each task
     #[arg(long)]
-    pub detail: bool,
+    pub(crate) detail: bool,
     /// The output options.
     #[command(flatten)]
-    pub format: FormatArgs,
+    pub(crate) format: FormatArgs,
 }
 
 /// The tasks that can be run.

@@ -36,48 +36,48 @@ use crate::tasks::{self, AGENT, Inputs, Noop, Outcome, Run, Task, TaskId, TaskNa
 #[derive(Clone, Debug, Args)]
 pub struct RunArgs {
     /// The task: module::task, or just module for its init task
-    pub task: TaskName,
+    pub(crate) task: TaskName,
     /// The inputs: name=value, a JSON object, or @file with an object in JSON or YAML; later values
     /// override earlier ones
     #[arg(value_name = "NAME=VALUE")]
-    pub inputs: Vec<String>,
+    pub(crate) inputs: Vec<String>,
     /// The source of tasks.
     #[command(flatten)]
-    pub source: TaskSourceArgs,
+    pub(crate) source: TaskSourceArgs,
     /// Run the task in noop mode, in which it changes nothing
     #[arg(long)]
-    pub noop: bool,
+    pub(crate) noop: bool,
     /// The user to run the task as [default: the user that the node's service runs as]
     #[arg(long, value_name = "USER")]
-    pub run_as: Option<String>,
+    pub(crate) run_as: Option<String>,
     /// Start the task, and do not wait for it to finish
     #[arg(long, visible_alias = "no-wait", conflicts_with_all = ["batch", "timeout"])]
-    pub background: bool,
+    pub(crate) background: bool,
     /// How long to wait for the task, in seconds; it keeps running after that [default: until it
     /// finishes]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    pub timeout: Option<Duration>,
+    pub(crate) timeout: Option<Duration>,
     /// The configuration options.
     #[command(flatten)]
     pub connect: ConnectArgs,
     /// The filter options.
     #[command(flatten)]
-    pub filter: FilterArgs,
+    pub(crate) filter: FilterArgs,
     /// The discovery options.
     #[command(flatten)]
-    pub discovery: DiscoveryArgs,
+    pub(crate) discovery: DiscoveryArgs,
     /// The limit and batch options.
     #[command(flatten)]
-    pub batch: BatchArgs,
+    pub(crate) batch: BatchArgs,
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
     /// Show the output of all nodes, not only of those that failed
     #[arg(short = 'v', long)]
-    pub verbose: bool,
+    pub(crate) verbose: bool,
     /// Do not show a progress bar
     #[arg(long = "np")]
-    pub no_progress: bool,
+    pub(crate) no_progress: bool,
     #[command(flatten)]
     pub(super) job: RunJobArgs,
     #[command(flatten)]

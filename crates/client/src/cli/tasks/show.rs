@@ -22,16 +22,16 @@ const ANY: &str = "Any";
 #[derive(Clone, Debug, Args)]
 pub struct ShowArgs {
     /// The task: module::task, or just module for its init task
-    pub task: TaskName,
+    pub(crate) task: TaskName,
     /// The configuration options.
     #[command(flatten)]
     pub connect: ConnectArgs,
     /// The source of tasks.
     #[command(flatten)]
-    pub source: TaskSourceArgs,
+    pub(crate) source: TaskSourceArgs,
     /// The output options.
     #[command(flatten)]
-    pub format: FormatArgs,
+    pub(crate) format: FormatArgs,
 }
 
 /// The description, the inputs and the files of a task.

@@ -16,32 +16,22 @@ const DEFAULT_SERVER: &str = "https://puppet:8140";
 
 /// The options that choose the source of tasks.
 #[derive(Clone, Debug, Default, Args)]
-pub struct TaskSourceArgs {
+pub(crate) struct TaskSourceArgs {
     /// The Puppet Server to get the tasks from [default: as configured]
     #[arg(long, value_name = "URL", conflicts_with = "modules")]
-    pub server: Option<String>,
+    pub(crate) server: Option<String>,
     /// Read the tasks from these module directories instead of a Puppet Server
     #[arg(long, value_name = "DIR[:DIR]", value_delimiter = ':')]
-    pub modules: Vec<PathBuf>,
+    pub(crate) modules: Vec<PathBuf>,
     /// The Puppet environment of the tasks
     #[arg(short = 'E', long, value_name = "NAME", default_value = ENVIRONMENT)]
-    pub environment: String,
+    pub(crate) environment: String,
 }
 
 impl TaskSourceArgs {
-    /// Returns the source of tasks. Options take precedence over the configuration. Does not query
-    /// DNS, unlike [`look_up`](Self::look_up).
-    pub fn source(
-        &self,
-        config: &Config,
-        environment: &Environment,
-    ) -> Result<Source, CommandError> {
-        self.choose(config, TaskSettings::of(config, environment)?)
-    }
-
     /// Returns the source of tasks. If neither an option nor the configuration names folders of
     /// modules, DNS may name the Puppet Server.
-    pub async fn look_up(
+    pub(crate) async fn look_up(
         &self,
         config: &Config,
         environment: &Environment,

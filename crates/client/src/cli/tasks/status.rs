@@ -24,28 +24,28 @@ use crate::tasks::{self, AGENT, Event, State, TaskId};
 #[derive(Clone, Debug, Args)]
 pub struct StatusArgs {
     /// The task ID that `antiphon tasks run` printed
-    pub id: TaskId,
+    pub(crate) id: TaskId,
     /// Wait for the task to finish
     #[arg(long)]
-    pub wait: bool,
+    pub(crate) wait: bool,
     /// The configuration options.
     #[command(flatten)]
     pub connect: ConnectArgs,
     /// The filter options.
     #[command(flatten)]
-    pub filter: FilterArgs,
+    pub(crate) filter: FilterArgs,
     /// The discovery options.
     #[command(flatten)]
-    pub discovery: DiscoveryArgs,
+    pub(crate) discovery: DiscoveryArgs,
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
     /// Show the output of all nodes, not only of those that failed
     #[arg(short = 'v', long)]
-    pub verbose: bool,
+    pub(crate) verbose: bool,
     /// Do not show a progress bar
     #[arg(long = "np")]
-    pub no_progress: bool,
+    pub(crate) no_progress: bool,
     #[command(flatten)]
     pub(super) reach: ReachArgs,
 }
