@@ -97,8 +97,15 @@ impl Checked {
             0 => String::new(),
             warnings => format!(", {warnings} accepted"),
         };
+        // A check can have several findings, and the numbers of checks should add up.
+        let failed = self.count(State::Problem) + self.count(State::Warning);
+        let within = if findings().count() as u64 == failed {
+            String::new()
+        } else {
+            format!(" in {}", human::count(failed, "check"))
+        };
         format!(
-            "{}: {} good, {} unknown, {} skipped; {}, {}{accepted}\n",
+            "{}: {} good, {} unknown, {} skipped; {}, {}{within}{accepted}\n",
             human::count(self.answers.len() as u64, "check"),
             self.count(State::Good),
             self.count(State::Unknown) - self.skipped(),
