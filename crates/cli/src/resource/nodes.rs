@@ -122,6 +122,21 @@ pub fn duplicates(found: &FabricNodes) -> Vec<String> {
     named.chain(more).collect()
 }
 
+/// Returns a line for the sites that are away, and one for each other region whose list is unknown
+/// or out of date.
+#[must_use]
+pub fn gaps(found: &FabricNodes) -> Vec<String> {
+    let (away, unknown): (Vec<_>, Vec<_>) = found.unknown.iter().partition(|region| region.away);
+    let away = antiphon_client::away_line(away.iter().map(|site| &site.region));
+    let unknown =
+        unknown.into_iter().map(|unknown| format!("region {}: {}", unknown.region, unknown.reason));
+    let outdated = found.regions.iter().filter(|region| !region.problem.is_empty()).map(|region| {
+        let (name, problem, read) = (&region.region, &region.problem, human::moment(region.read));
+        format!("region {name}: nodes that left after {read} are not recognised: {problem}")
+    });
+    away.into_iter().chain(unknown).chain(outdated).collect()
+}
+
 /// Returns one row for each node.
 #[must_use]
 pub fn rows(found: &FabricNodes, shown: Shown, now: Duration) -> Table {
@@ -137,6 +152,9 @@ pub fn rows(found: &FabricNodes, shown: Shown, now: Duration) -> Table {
     let table = Table::new(columns);
     let mut table = match shown {
         Shown::All => table.or_say("no node is known"),
+        Shown::Missing if found.regions.iter().any(|region| !region.problem.is_empty()) => {
+            table.or_say("it is not known whether nodes are missing")
+        }
         Shown::Missing if found.unknown.is_empty() => table.or_say("no node is missing"),
         Shown::Missing => table.or_say("no node is missing in the regions that answered"),
     };

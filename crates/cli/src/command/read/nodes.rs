@@ -125,19 +125,13 @@ impl Args {
 
 /// Prints which regions are unknown or incomplete.
 fn explain_gaps(found: &FabricNodes) -> Exit {
-    let (away, unknown): (Vec<_>, Vec<_>) = found.unknown.iter().partition(|region| region.away);
-    antiphon_client::away_line(away.iter().map(|site| &site.region)).into_iter().for_each(message);
-    for unknown in &unknown {
-        message(format_args!("region {}: {}", unknown.region, unknown.reason));
-    }
-    for region in found.regions.iter().filter(|region| !region.problem.is_empty()) {
-        let (name, problem, read) = (&region.region, &region.problem, human::moment(region.read));
-        message(format_args!(
-            "region {name}: nodes that left after {read} are not recognised: {problem}"
-        ));
-    }
+    nodes::gaps(found).into_iter().for_each(message);
     let is_whole = found.regions.iter().all(|region| region.problem.is_empty());
-    if unknown.is_empty() && is_whole { Exit::Good } else { Exit::Problem }
+    if found.unknown.iter().all(|region| region.away) && is_whole {
+        Exit::Good
+    } else {
+        Exit::Problem
+    }
 }
 
 /// Prints which regions had no nodes when their brokers were last read.
