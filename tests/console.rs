@@ -14,7 +14,7 @@ use tokio::{
 };
 
 /// The time limit of the whole test, which takes half of it on two cores.
-const PATIENCE: Duration = Duration::from_secs(240);
+const PATIENCE: Duration = Duration::from_secs(480);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_console_shows_a_fabric_that_goes_from_trouble_to_trouble() {
@@ -26,10 +26,13 @@ async fn the_console_shows_a_fabric_that_goes_from_trouble_to_trouble() {
     .await;
     let admin = fabric.lab.gateway("eu-1").map(Gateway::admin).unwrap();
     let (_console, address) = console(&["--admin", &admin]).await;
+    let lab = fabric.lab.dir().display().to_string();
+    let (_lab_console, lab_address) = console(&["--lab", &lab, "--gateway", "eu-1"]).await;
     let mut script = Command::new("node")
         .arg(workspace_root().join("tests/console/views.mjs"))
         .env("CONSOLE_TOOLS", PathBuf::from(tools))
         .env("CONSOLE", &address)
+        .env("LAB_CONSOLE", &lab_address)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .kill_on_drop(true)
@@ -66,6 +69,16 @@ async fn obey(fabric: &mut Fabric, order: &str) -> String {
             fabric.lab.link_relays(one, other).iter().for_each(|one| one.restore());
         }
         ["kill", name] => fabric.lab.gateway_mut(name).unwrap().process_mut().kill(),
+        ["freeze", name] => fabric.lab.gateway_mut(name).unwrap().process_mut().pause(),
+        ["thaw", name] => fabric.lab.gateway_mut(name).unwrap().process_mut().resume(),
+        ["broker", region, order] => {
+            for server in fabric.lab.region_mut(region).unwrap().broker_mut().servers_mut() {
+                server.process_mut().kill();
+                if *order == "start" {
+                    server.start().await.unwrap();
+                }
+            }
+        }
         ["start", name] => {
             let gateway = fabric.lab.gateway_mut(name).unwrap();
             gateway.start().await.unwrap();

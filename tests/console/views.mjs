@@ -45,7 +45,7 @@ async function test(name, body) {
 
 const browser = await chromium.launch({ executablePath: process.env.CONSOLE_TOOLS + "/chromium" });
 const context = await browser.newContext({ viewport: WIDE });
-context.setDefaultTimeout(15_000);
+context.setDefaultTimeout(30_000);
 const page = await context.newPage();
 const errors = [];
 page.on("pageerror", (error) => errors.push(String(error)));
@@ -68,7 +68,7 @@ await test("the printed address opens the map, and leaves no token behind", asyn
 await test("other browsers and addresses are refused", async () => {
   const stranger = await browser.newContext();
   assert.equal((await stranger.request.get(at("/"))).status(), 403);
-  assert.equal((await stranger.request.get(at("/live"))).status(), 403);
+  assert.equal((await stranger.request.get(at("/health"))).status(), 403);
   const renamed = { headers: { host: "console.example.net" } };
   assert.equal((await stranger.request.get(process.env.CONSOLE, renamed)).status(), 403);
   assert.equal((await context.request.post(at("/"))).status(), 405);
@@ -100,6 +100,7 @@ await test("a click opens details; back, forward and reload work", async () => {
   await panel.waitFor();
   await page.keyboard.press("Escape");
   await panel.waitFor({ state: "detached" });
+  await page.locator('.map a[href*="link=eu%7Eus"]:focus').waitFor({ state: "attached" });
 });
 
 await test("the slider moves back in time, and the map shows that moment", async () => {
@@ -107,10 +108,41 @@ await test("the slider moves back in time, and the map shows that moment", async
   await slider.focus();
   await page.keyboard.press("Home");
   await see("Looking back");
-  await link("problem").waitFor({ state: "detached" });
+  await see("No data for");
+  assert.equal(await page.locator(".map .region").count(), 0);
+  await picture("no-data");
   await page.keyboard.press("End");
   await link("problem").waitFor({ state: "attached" });
   assert.equal(page.url(), at("/"));
+});
+
+await test("a cut between two other regions is an event, and all links still count", async () => {
+  const links = page.locator(".numbers div", { hasText: "links up" }).locator("small");
+  const whole = await links.textContent();
+  await lab("heal eu us");
+  await link("problem").waitFor({ state: "detached" });
+  await lab("cut ap us");
+  const event = page.getByText("ap – us: all links lost");
+  const deadline = performance.now() + 30_000;
+  while ((await event.count()) === 0 && performance.now() < deadline) assert.equal(await links.textContent(), whole);
+  assert.equal(await event.count(), 1);
+  assert.equal(await links.textContent(), whole);
+  assert.ok(await page.locator(".events").evaluate((list) => list.scrollWidth <= list.clientWidth));
+});
+
+await test("a request shows that a region was unreachable", async () => {
+  await lab("cut eu us");
+  await page.locator(".map .gateway.problem", { hasText: "us-1" }).first().waitFor();
+  await lab("antiphon req rpcutil ping --lab LAB --region eu");
+  await page.goto(at("/requests"));
+  await page.locator("table.requests tr", { hasText: "rpcutil ping" }).filter({ hasText: /us: (unreachable at the time|not reached)/ }).waitFor();
+  await see("records are missing from us-1 of us");
+  await picture("unreachable");
+  await page.goto(at("/messages?from=ap&to=us"));
+  await see("so totals are too low");
+  assert.equal(await page.locator("#cell td", { hasText: /^eu-\d$/ }).count(), 0, "no example is from eu");
+  await lab("heal ap us");
+  await page.goto(at("/"));
 });
 
 await test("switching off a link changes the routes", async () => {
@@ -133,19 +165,46 @@ await test("switching off a link changes the routes", async () => {
   assert.ok((await used.count()) > 0);
 });
 
+await test("back restores the form", async () => {
+  await page.goto(at("/explain?from=eu"));
+  const [agent, toggle] = [page.getByRole("textbox", { name: "Agent" }), page.getByRole("switch", { name: "eu – us" })];
+  const command = (text) => page.locator("#answer code", { hasText: text });
+  await toggle.check();
+  await command("down:eu-us").waitFor();
+  await page.goBack();
+  await command("down:eu-us").waitFor({ state: "detached" });
+  assert.equal(await toggle.isChecked(), false);
+  await agent.fill("puppet");
+  await page.keyboard.press("Enter");
+  await command("--agent puppet").waitFor();
+  await page.goBack();
+  await command("--agent discovery").waitFor();
+  assert.equal(await agent.inputValue(), "");
+});
+
+await test("eight tabs load and stay current", async () => {
+  const tabs = [];
+  for (let number = 0; number < 8; number++) {
+    tabs.push(await context.newPage());
+    await tabs[number].goto(at("/messages"));
+  }
+  const time = await tabs[7].locator("#state").textContent();
+  await tabs[7].locator("#state", { hasNotText: time }).waitFor();
+  for (const tab of tabs) await tab.close();
+});
+
 await test("a late update of the previous page does not undo a choice", async () => {
   const tab = await context.newPage();
   // Holds back the requests that match, and returns the first one.
   const hold = (pattern) => new Promise((resolve) => tab.route(pattern, resolve));
-  const [stream, nextPage] = [hold(/\/live\?/), hold(/\/explain\?from=us/)];
   await tab.goto(at("/explain"));
-  const update = await stream;
-  const form = await tab.locator("#form").evaluate((part) => part.outerHTML);
+  const [poll, nextPage] = [hold(/\/explain$/), hold(/\/explain\?from=us/)];
+  const update = await poll;
+  const response = await update.fetch();
   const region = tab.getByRole("combobox", { name: "From region" });
 
   await region.selectOption("us");
-  await update.fulfill({ contentType: "text/event-stream", body: `data: ${form}\n\n` });
-  // There is no response if the page has closed the stream.
+  await update.fulfill({ response, body: (await response.text()).replace("From region", "From region ") });
   await (await update.request().response())?.finished();
 
   assert.equal(await region.inputValue(), "us");
@@ -164,7 +223,7 @@ await test("messages and requests appear without a reload", async () => {
   await picture("request");
   await page.getByRole("link", { name: "Messages" }).click();
   await page.getByRole("link", { name: "eu to us" }).click();
-  await page.getByRole("heading", { name: "From eu to us" }).waitFor();
+  await page.getByRole("heading", { name: "From eu to us", exact: true }).waitFor();
 });
 
 await test("input is shown as text", async () => {
@@ -181,6 +240,44 @@ await test("input is shown as text", async () => {
   assert.match(await page.title(), /^Health/);
   assert.equal(await lab(await resume.textContent()), "0");
   await resume.waitFor({ state: "detached" });
+});
+
+await test("without a broker, a region's nodes are unknown and the others are reached", async () => {
+  await lab("broker us stop");
+  await page.goto(at("/nodes"));
+  await page.locator("#counts tr", { hasText: "us" }).filter({ hasText: "unknown" }).waitFor();
+  await see(/region us: /);
+  assert.equal(await page.getByText("no node is missing", { exact: true }).count(), 0);
+  await picture("no-broker-nodes");
+  await lab("antiphon req rpcutil daemon_stats --lab LAB --region ap");
+  await page.goto(at("/requests"));
+  const row = page.locator("table.requests tr", { hasText: "daemon_stats" }).filter({ hasText: /us: (unreachable at the time|not reached)/ });
+  assert.equal(await row.locator("[data-name=regions]").textContent(), "ap, eu");
+  await picture("no-broker-requests");
+  await lab("broker us start");
+});
+
+await test("a frozen gateway shows no health, and in a lab another takes over", async () => {
+  const other = await (await browser.newContext()).newPage();
+  await other.goto(process.env.LAB_CONSOLE);
+  await other.getByRole("link", { name: "Health" }).click();
+  await page.goto(at("/"));
+  await lab("freeze eu-1");
+  try {
+    await see("eu-1 has not replied since");
+    assert.equal(await page.locator(".numbers, .map .region").count(), 0);
+    await picture("frozen");
+    await other.locator("#state", { hasText: "through" }).filter({ hasNotText: "eu-1" }).waitFor();
+    const command = other.locator("code", { hasText: "antiphon check --gateway" }).last();
+    assert.doesNotMatch(await command.textContent(), /eu-1/);
+    const [all, ...counts] = (await other.locator("#checks .bar .hint").textContent()).match(/\d+(?= (check|good|unknown|skipped|problem|warning))/g).map(Number);
+    const [good, unknown, skipped, problems, warnings, failed = problems + warnings] = counts;
+    assert.equal(good + unknown + skipped + failed, all);
+  } finally {
+    await lab("thaw eu-1");
+    await other.context().close();
+  }
+  await see("UTC, through eu-1");
 });
 
 await test("a lost gateway is shown, also if it is the one that the console uses", async () => {

@@ -3,7 +3,7 @@
 //! A process that listens on loopback, reads the same data as the other commands and changes
 //! nothing. `poller` polls the gateways. `fabric` is the state at one moment, `history` an hour
 //! of states, and `traffic` the messages between regions. A `page` is a function of these and of a
-//! `url`. `server` returns pages, and sends their parts again when they change.
+//! `url`. `server` returns pages, and their script fetches them again every second.
 
 mod access;
 mod cache;

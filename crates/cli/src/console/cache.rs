@@ -11,6 +11,9 @@ use tokio::{
 /// Longest time that a page waits for a new answer.
 const PATIENCE: Duration = Duration::from_millis(80);
 
+/// Time for which an answer that is no longer fresh is still shown, while the next one is on its way.
+const GRACE: Duration = Duration::from_secs(5);
+
 /// The last answer to one question.
 #[derive(Debug)]
 pub(super) struct CachedAnswer<T> {
@@ -23,12 +26,15 @@ struct State<T> {
     answer: Option<Arc<Result<T, String>>>,
     /// Time of the last question. Only one question is asked at a time.
     asked: Option<Instant>,
+    /// Time of the last answer.
+    answered: Instant,
     busy: bool,
 }
 
 impl<T> Default for CachedAnswer<T> {
     fn default() -> Self {
-        Self { state: watch::Sender::new(State { answer: None, asked: None, busy: false }) }
+        let state = State { answer: None, asked: None, answered: Instant::now(), busy: false };
+        Self { state: watch::Sender::new(state) }
     }
 }
 
@@ -45,6 +51,10 @@ impl<T: Send + Sync + 'static> CachedAnswer<T> {
             begun = !state.busy && state.asked.is_none_or(|asked| asked.elapsed() >= fresh);
             if begun {
                 (state.busy, state.asked) = (true, Some(Instant::now()));
+                // No page has needed the answer for a while, so it may be hours old.
+                if state.answered.elapsed() >= fresh.saturating_add(GRACE) {
+                    state.answer = None;
+                }
             }
             false
         });
@@ -56,6 +66,7 @@ impl<T: Send + Sync + 'static> CachedAnswer<T> {
                 let answer = asked.unwrap_or_else(|error| Err(stopped(&error)));
                 this.state.send_modify(|state| {
                     (state.busy, state.answer) = (false, Some(Arc::new(answer)));
+                    state.answered = Instant::now();
                 });
             });
         }
@@ -93,6 +104,14 @@ mod tests {
             }
         };
         timeout(Duration::from_secs(30), asking).await.expect("the answer came");
+    }
+
+    #[tokio::test]
+    async fn an_old_answer_is_not_shown_while_the_next_one_is_late() {
+        let cache = Arc::default();
+        until(|| Ok("good"), Answer::is_ok, &cache).await;
+        cache.state.send_modify(|state| state.answered -= GRACE);
+        assert!(cache.get(Duration::ZERO, std::future::pending()).await.is_none());
     }
 
     #[tokio::test]

@@ -34,9 +34,8 @@ pub(super) struct Commands {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Reach {
-    /// All gateways of a lab, by name. Contains the gateway from the command line, if one was
-    /// given.
-    Lab(Option<GatewayId>),
+    /// All gateways of a lab, by name. Contains the gateway that the console asks.
+    Lab(GatewayId),
     /// This gateway, and the others through it. The others only answer questions and cannot be
     /// changed.
     Gateway(GatewayId),
@@ -56,7 +55,7 @@ impl Commands {
     /// Creates the commands for running gateways. `asked` is the gateway that answered.
     pub(super) fn of_gateways(admin: &AdminArgs, asked: &GatewayId) -> Self {
         let reach = match admin.lab() {
-            Some(_) => Reach::Lab(admin.gateway().cloned()),
+            Some(_) => Reach::Lab(asked.clone()),
             None => Reach::Gateway(asked.clone()),
         };
         Self { reach, source: admin.options().into_iter().collect() }
@@ -69,8 +68,8 @@ impl Commands {
     /// Returns a command that reads from the same source as the console.
     pub(super) fn asking(&self, line: CommandLine) -> CommandLine {
         match &self.reach {
-            Reach::Lab(Some(gateway)) => self.asking_of(line, gateway),
-            Reach::Lab(None) | Reach::Gateway(_) | Reach::File => self.with_source(line),
+            Reach::Lab(gateway) => self.asking_of(line, gateway),
+            Reach::Gateway(_) | Reach::File => self.with_source(line),
         }
     }
 
@@ -78,10 +77,11 @@ impl Commands {
     /// the connected one does not show the faults of another.
     pub(super) fn examining(&self, line: CommandLine) -> CommandLine {
         let has_option = |option| line.as_str().split(' ').any(|word| word == option);
-        if ["-A", "--all-gateways", "--gateway"].into_iter().any(has_option) {
+        let has_all = has_option("-A") || has_option("--all-gateways");
+        if has_option("--gateway") {
             self.with_source(line)
-        } else if VIEWS_OF_ONE.iter().any(|view| line.as_str().starts_with(view)) {
-            self.with_source(line.words("--all-gateways"))
+        } else if !has_all && VIEWS_OF_ONE.iter().any(|view| line.as_str().starts_with(view)) {
+            self.asking(line.words("--all-gateways"))
         } else {
             self.asking(line)
         }
@@ -139,10 +139,13 @@ mod tests {
 
     #[test]
     fn a_command_for_a_finding_asks_all_gateways() {
-        let lab = of(Reach::Lab("eu-1".parse().ok()), "--lab", "lab");
+        let lab = of(Reach::Lab("eu-1".parse().unwrap()), "--lab", "lab");
         let examining = |line| lab.examining(CommandLine::new(line)).to_string();
-        assert_eq!(examining("antiphon links"), "antiphon links --all-gateways --lab lab");
-        assert_eq!(examining("antiphon drops -A"), "antiphon drops -A --lab lab");
+        assert_eq!(
+            examining("antiphon links"),
+            "antiphon links --all-gateways --gateway eu-1 --lab lab"
+        );
+        assert_eq!(examining("antiphon drops -A"), "antiphon drops -A --gateway eu-1 --lab lab");
         assert_eq!(examining("antiphon trace us"), "antiphon trace us --gateway eu-1 --lab lab");
     }
 
@@ -150,7 +153,7 @@ mod tests {
     fn a_command_reaches_what_the_console_reads() {
         const DRAIN: CommandLine = CommandLine::new("antiphon drain");
         let [eu, us] = ["eu-1", "us-1"].map(|name| name.parse::<GatewayId>().unwrap());
-        let lab = of(Reach::Lab(None), "--lab", "/tmp/lab");
+        let lab = of(Reach::Lab(eu.clone()), "--lab", "/tmp/lab");
         let gateway = of(Reach::Gateway(eu.clone()), "--admin", "unix:/run/eu-1.sock");
         let file = of(Reach::File, "--archive", "/tmp/run.gz");
         let drain = |commands: &Commands, at| {

@@ -1,9 +1,17 @@
 // The pages also work without this script. With it, links change only the parts of the page that differ, and
-// new data appears by itself: the server sends changed parts of the page, each as an element with its id.
+// new data appears by itself: the script fetches the page every second, and replaces the parts that have changed.
+// It holds no connection open, because a browser allows only six to one server, for all its tabs together.
 
-let events;
+const PERIOD = 1000;
 // The address of the page that is shown. The browser's address differs while the next page loads.
 let shown = location.pathname + location.search;
+// The markup of each part of that page as it was last received, by id.
+let parts = partsOf(document);
+// The number of the latest navigation, and whether its page is still loading.
+let latest = 0;
+let isLoading = false;
+// The field that keeps its value, because the user may be changing it.
+let edited;
 
 // Changes an element to equal another one. Unchanged nodes stay in place and keep focus, selection and scrolling.
 function morph(old, fresh) {
@@ -15,7 +23,7 @@ function morph(old, fresh) {
   const isField = old.matches("input, select");
   // Skips equal elements, because browsers compare faster than scripts. The comparison does not see typed text.
   if (!isField && old.isEqualNode(fresh) && !old.querySelector("input, select")) return;
-  const busy = isField && old === document.activeElement;
+  const busy = isField && old === edited;
   for (const name of old.getAttributeNames()) {
     if (!fresh.hasAttribute(name) && name !== "open") old.removeAttribute(name);
   }
@@ -54,54 +62,71 @@ function children(old, fresh) {
   }
 }
 
-function receive({ data }) {
-  const parts = document.createElement("template");
-  parts.innerHTML = data;
-  for (const part of [...parts.content.children]) {
-    const old = document.getElementById(part.id);
-    if (old) morph(old, part);
+function partsOf(page) {
+  return new Map([...page.querySelectorAll(".part")].map((part) => [part.id, part.outerHTML]));
+}
+
+// Shows a newer version of the page. Parts that the server has not changed keep what the user did to them.
+function update(fresh) {
+  const before = parts;
+  parts = partsOf(fresh);
+  edited = document.activeElement;
+  delete document.body.dataset.lost;
+  if ([...before.keys()].join() !== [...parts.keys()].join()) return morph(document.body, fresh.body);
+  for (const [id, markup] of parts) {
+    if (markup !== before.get(id)) morph(document.getElementById(id), fresh.getElementById(id));
   }
 }
 
-// Opens the stream of updates for the page that is shown.
-function listen() {
-  events = new EventSource("/live?page=" + encodeURIComponent(shown));
-  events.onmessage = (event) => {
-    delete document.body.dataset.lost;
-    receive(event);
-  };
-  events.onerror = () => (document.body.dataset.lost = "");
+async function poll() {
+  const mine = latest;
+  const fresh = document.hidden || isLoading ? null : await load(shown);
+  setTimeout(poll, PERIOD);
+  // An update of the previous page would reset the field that the user has just changed.
+  if (fresh && mine === latest) update(fresh);
 }
 
-// Returns the page at an address. Returns nothing if the server is unreachable, or if it answers with an error,
-// which the browser then shows.
-async function load(address) {
+// Returns the page at an address, or nothing if the server is unreachable or answers with an error.
+async function load(address, onError = () => (document.body.dataset.lost = "")) {
   try {
     const answer = await fetch(address);
     if (answer.ok) return new DOMParser().parseFromString(await answer.text(), "text/html");
-    location.assign(address);
+    onError();
   } catch {
     document.body.dataset.lost = "";
   }
 }
 
-let latest = 0;
+// Shows another page. `how` is "pushState", "replaceState", or "popstate" if the browser has changed the address.
 async function go(address, how = "pushState") {
   const from = location.pathname;
+  // Enter in a field both changes and submits the form. With two equal entries, Back would seem to do nothing.
+  const isSame = new URL(address, location.href).href === location.href;
   // This comes first, because a browser may throw if the address changes too often. The page then stays live.
-  history[how](null, "", address);
+  if (!isSame) history[how](null, "", address);
   const mine = ++latest;
-  // An update of the previous page would reset the field that the user has just changed.
-  events.close();
-  const fresh = await load(address);
+  isLoading = true;
+  const fresh = await load(address, () => location.assign(address));
   if (mine !== latest) return;
-  if (fresh) {
-    shown = location.pathname + location.search;
-    document.title = fresh.title;
-    morph(document.body, fresh.body);
-    if (how === "pushState" && from !== location.pathname) scrollTo(0, 0);
-  }
-  listen();
+  isLoading = false;
+  if (!fresh) return;
+  shown = location.pathname + location.search;
+  document.title = fresh.title;
+  parts = partsOf(fresh);
+  // After Back, the field with the focus still has the value of the later page.
+  edited = how === "popstate" ? null : document.activeElement;
+  morph(document.body, fresh.body);
+  if (how === "pushState" && from !== location.pathname) scrollTo(0, 0);
+}
+
+// Returns the link that leads to an address, whatever the order of its parameters.
+function linkTo(address) {
+  const normal = (text) => {
+    const url = new URL(text, location.href);
+    url.searchParams.sort();
+    return url.href;
+  };
+  return [...document.querySelectorAll("main a[href]")].find((link) => normal(link.getAttribute("href")) === normal(address));
 }
 
 const ours = (address) => new URL(address, location.href).origin === location.origin;
@@ -120,9 +145,10 @@ document.addEventListener("click", async (event) => {
   if (address.startsWith("#") || !ours(address)) return;
   event.preventDefault();
   const byKey = event.detail === 0;
+  const closed = link.matches("[data-close]") ? shown : null;
   await go(address);
-  // For people who navigate by keyboard, the focus moves to the new content.
-  if (byKey) document.getElementById("chosen")?.focus({ preventScroll: false });
+  // For people who navigate by keyboard, the focus moves to the new content, or back to the link that opened it.
+  if (byKey) (closed ? (linkTo(closed) ?? document.getElementById("main")) : document.getElementById("chosen"))?.focus();
 });
 
 document.addEventListener("keydown", (event) => {
@@ -155,5 +181,5 @@ document.addEventListener("input", (event) => {
   go("/" + (query.size ? "?" + query : ""), "replaceState");
 });
 
-addEventListener("popstate", () => go(location.pathname + location.search, "replaceState"));
-listen();
+addEventListener("popstate", () => go(location.pathname + location.search, "popstate"));
+setTimeout(poll, PERIOD);

@@ -1,9 +1,6 @@
 //! Events of the fabric: the differences between two of its states, in words.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_core::RegionId;
 
@@ -62,7 +59,7 @@ fn gateways(before: &Fabric, now: &Fabric) -> Vec<(Mark, String)> {
         };
         if then.state != gateway.state {
             texts.push((gateway.mark, format!("{name}: {}", gateway.state)));
-        } else if then.incarnation != gateway.incarnation && then.incarnation != 0 {
+        } else if then.incarnation.zip(gateway.incarnation).is_some_and(|(old, new)| old != new) {
             texts.push((Mark::Warning, format!("{name} was restarted")));
         }
         if let (Some(old), Some(new)) = (&then.certificate, &gateway.certificate)
@@ -79,38 +76,54 @@ fn gateways(before: &Fabric, now: &Fabric) -> Vec<(Mark, String)> {
 
 /// Returns one line for each pair of regions whose links changed.
 fn links(before: &Fabric, now: &Fabric) -> Vec<(Mark, String)> {
-    let pairs: BTreeSet<[&RegionId; 2]> =
-        now.links.iter().map(|link| link.regions.each_ref()).collect();
-    let earlier: BTreeMap<_, LinkState> =
-        before.links.iter().map(|link| (&link.ends, link.state)).collect();
-    let mut texts = Vec::new();
-    for [region, other] in pairs {
-        let all = now.between(region.as_str(), other.as_str());
-        let changed =
-            |link: &&&Link| earlier.get(&link.ends).is_some_and(|then| *then != link.state);
-        if !all.iter().any(|link| changed(&link)) {
-            continue;
-        }
-        let up = all.iter().filter(|link| link.state == LinkState::Up).count();
-        let held = all.iter().any(|link| link.state == LinkState::Held);
-        let what = if region == other {
-            format!("inside {region}")
-        } else {
-            format!("{region} – {other}")
+    let earlier = before.bundles();
+    let changed = now.bundles().into_iter().filter_map(|(pair, links)| {
+        let state = describe_links(pair, &links);
+        let is_news = match earlier.get(&pair) {
+            // It is no recovery if only the links of a forgotten gateway have gone from the list.
+            Some(then) => {
+                let is_changed = |link: &&Link| {
+                    !then.iter().any(|old| old.ends == link.ends && old.state == link.state)
+                };
+                links.iter().any(is_changed) && describe_links(pair, then) != state
+            }
+            None => {
+                state.0 == Mark::Problem
+                    && pair.iter().all(|it| before.region(it.as_str()).is_some())
+            }
         };
-        texts.push(match up {
-            0 if held => (Mark::Warning, format!("{what}: links held down by an operator")),
-            0 => (Mark::Problem, format!("{what}: all links lost")),
-            up if up == all.len() => (Mark::Good, format!("{what}: all links up")),
-            up => (Mark::Warning, format!("{what}: {up} of {} links up", all.len())),
-        });
+        is_news.then_some(state)
+    });
+    changed.collect()
+}
+
+fn describe_links([region, other]: [&RegionId; 2], all: &[&Link]) -> (Mark, String) {
+    let up = all.iter().filter(|link| link.state == LinkState::Up).count();
+    let held = all.iter().any(|link| link.state == LinkState::Held);
+    let what =
+        if region == other { format!("inside {region}") } else { format!("{region} – {other}") };
+    match up {
+        0 if held => (Mark::Warning, format!("{what}: links held down by an operator")),
+        0 => (Mark::Problem, format!("{what}: all links lost")),
+        up if up == all.len() => (Mark::Good, format!("{what}: all links up")),
+        up => (Mark::Warning, format!("{what}: {up} of {} links up", all.len())),
     }
-    texts
 }
 
 fn alarms(before: &Fabric, now: &Fabric) -> Vec<(Mark, String)> {
     let new = now.alarms.iter().filter(|(text, _)| !before.alarms.contains_key(*text));
+    // An alarm also vanishes with the last report of a dead gateway, which resolves nothing.
+    let is_resolved = |text: &&String| {
+        let raisers = before.gateways().map(|(_, gateway)| gateway);
+        raisers
+            .filter(|gateway| gateway.alarms.as_ref().is_some_and(|all| all.contains(*text)))
+            .filter_map(|gateway| now.gateway(gateway.name.as_str()))
+            .any(|(_, gateway)| gateway.alarms.is_some())
+    };
     let over = before.alarms.keys().filter(|text| !now.alarms.contains_key(*text));
-    let new = new.map(|(text, mark)| (*mark, text.clone()));
-    new.chain(over.map(|text| (Mark::Good, format!("resolved: {text}")))).collect()
+    let over = over.filter(is_resolved).map(|text| (Mark::Good, format!("resolved: {text}")));
+    new.map(|(text, mark)| (*mark, text.clone())).chain(over).collect()
 }
+
+#[cfg(test)]
+mod tests;

@@ -54,12 +54,14 @@ pub(super) struct Gateway {
     /// The state in a word or two.
     pub(super) state: String,
     pub(super) version: String,
-    /// Number of the process's incarnation, which changes at each restart.
-    pub(super) incarnation: u64,
+    /// Number of the process's incarnation, which changes at each restart; `None` without an advert.
+    pub(super) incarnation: Option<u64>,
     /// The certificate for links; `None` if the gateway did not answer.
     pub(super) certificate: Option<Certificate>,
     /// Findings about the gateway, the most severe first; empty if it did not answer.
     pub(super) findings: Vec<(Mark, String)>,
+    /// The alarms in its last report; `None` if the console has no report.
+    pub(super) alarms: Option<BTreeSet<String>>,
     /// The reason why the gateway did not answer.
     pub(super) silent: Option<String>,
 }
@@ -135,6 +137,44 @@ impl Fabric {
         }
     }
 
+    /// Adds the links of the previous state that have vanished, as links that are down.
+    ///
+    /// A link between two other regions vanishes from the adverts as soon as it is cut, but the
+    /// reports of its ends show it as down only at their next poll. It is left out once both ends
+    /// report that they have no such link.
+    pub(super) fn keep_vanished_links(&mut self, before: &Self, now: &View) {
+        let silent: BTreeSet<_> = now.silent.iter().map(|silent| &silent.gateway).collect();
+        let current = now.reports().map(|report| (&report.core.gateway, &report.core));
+        let reports: BTreeMap<_, _> = current.filter(|(name, _)| !silent.contains(name)).collect();
+        let may_expect = |end: &GatewayId, peer: &GatewayId| {
+            reports.get(end).is_none_or(|core| core.links.iter().any(|link| link.gateway == *peer))
+        };
+        // A gateway that only observes may leave working links out of its adverts.
+        let members = now.reports.first().into_iter().flat_map(|report| &report.core.gateways);
+        let mut shown: BTreeSet<_> = self.gateways().map(|(_, gateway)| &gateway.name).collect();
+        for member in members.filter(|member| member.observes) {
+            shown.remove(&member.gateway);
+        }
+        let known: BTreeSet<_> = self.links.iter().map(|link| &link.ends).collect();
+        let vanished = before.links.iter().filter(|link| {
+            let [end, peer] = &link.ends;
+            !known.contains(&link.ends)
+                && link.ends.iter().all(|end| shown.contains(end))
+                && (may_expect(end, peer) || may_expect(peer, end))
+        });
+        let down = vanished.map(|link| Link {
+            // After a lift, a link that was held down is not advertised at once.
+            state: if link.state == LinkState::Held { LinkState::Held } else { LinkState::Down },
+            round_trip: None,
+            loss_permille: None,
+            rate: None,
+            ..link.clone()
+        });
+        let down: Vec<Link> = down.collect();
+        self.links.extend(down);
+        self.links.sort_by(|link, other| link.ends.cmp(&other.ends));
+    }
+
     /// Returns true if the pages count what is healthy, instead of listing it.
     pub(super) fn is_large(&self) -> bool {
         Detail::of(self.regions.len()) == Detail::Summary
@@ -183,7 +223,7 @@ impl Fabric {
 
     /// Returns true if the other state differs in more than numbers, such as rates.
     pub(super) fn differs(&self, other: &Self) -> bool {
-        let states = |fabric: &Self| -> Vec<(Mark, String, u64)> {
+        let states = |fabric: &Self| -> Vec<(Mark, String, Option<u64>)> {
             fabric
                 .gateways()
                 .map(|(_, gateway)| (gateway.mark, gateway.state.clone(), gateway.incarnation))
@@ -216,9 +256,10 @@ fn gateway(
         mark: drawn.mark,
         state: drawn.state.to_owned(),
         version: version.or_else(|| Some(member?.version.clone())).unwrap_or_default(),
-        incarnation: stamp.map_or(0, |stamp| stamp.incarnation.0),
+        incarnation: stamp.map(|stamp| stamp.incarnation.0),
         certificate: report.map(certificate),
         findings: findings.map(|finding| (mark(finding.severity), finding.text)).collect(),
+        alarms: report.map(|report| report.alarms().map(|it| finding(it).text).collect()),
         silent: None,
     }
 }
@@ -240,12 +281,16 @@ pub(super) const fn mark(severity: Severity) -> Mark {
     }
 }
 
+fn finding(alarm: &Alarm) -> Finding {
+    Finding::of(&Fault::Alarm(alarm))
+}
+
 /// Returns the alarms of all gateways without duplicates.
 pub(super) fn alarms(now: &View, wanted: impl Fn(&Alarm) -> bool) -> BTreeMap<String, Mark> {
     now.reports()
         .flat_map(Report::alarms)
         .filter(|alarm| wanted(alarm))
-        .map(|alarm| Finding::of(&Fault::Alarm(alarm)))
-        .map(|finding| (finding.text, mark(finding.severity)))
+        .map(finding)
+        .map(|found| (found.text, mark(found.severity)))
         .collect()
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use antiphon_admin::Answer;
-use antiphon_core::NodeChangesView;
+use antiphon_core::{GatewayId, NodeChangesView};
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 
 use super::{
@@ -31,7 +31,8 @@ const BYTES_MAX: usize = 16 << 20;
 /// not displace rare ones.
 #[derive(Debug, Default)]
 pub(super) struct History {
-    /// Compressed states of the fabric with their times, the newest last.
+    /// Compressed states of the fabric with their times, the newest last. An empty one begins a time
+    /// without data.
     moments: VecDeque<(Duration, Vec<u8>)>,
     bytes: usize,
     /// Events of the fabric, the newest last.
@@ -47,7 +48,12 @@ pub(super) struct History {
 impl History {
     /// Adds the current state, and an event for each change.
     pub(super) fn take(&mut self, fabric: &Fabric) {
-        let changed = self.last.as_ref().is_none_or(|last| last.differs(fabric));
+        let is_resumed = self.is_interrupted();
+        if is_resumed {
+            let text = "the console receives data again".to_owned();
+            self.events.push_back(Event { at: fabric.at, mark: Mark::Good, text });
+        }
+        let changed = is_resumed || self.last.as_ref().is_none_or(|last| last.differs(fabric));
         self.events.extend(match &self.last {
             Some(last) => events::between(last, fabric),
             None => events::at_start(fabric),
@@ -57,6 +63,19 @@ impl History {
         }
         self.last = Some(fabric.clone());
         self.forget(fabric.at);
+    }
+
+    /// Begins a time without data after the last state, because the console's gateway does not reply.
+    pub(super) fn interrupt(&mut self, gateway: &GatewayId) {
+        let Some(last) = self.last.as_ref().filter(|_| !self.is_interrupted()) else { return };
+        let at = last.at.saturating_add(Duration::from_millis(1));
+        let text = format!("the console gets no reply from {gateway}");
+        self.events.push_back(Event { at, mark: Mark::Problem, text });
+        self.moments.push_back((at, Vec::new()));
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.moments.back().is_some_and(|(_, packed)| packed.is_empty())
     }
 
     /// Adds changes of nodes. `latest` is the last time at which they can have happened.
@@ -117,10 +136,10 @@ impl History {
         Some((self.moments.front()?.0, self.last.as_ref()?.at))
     }
 
-    /// Returns the last state that was kept up to this time, or else the first one.
+    /// Returns the last state that was kept up to this time, or `None` if there is no data for it.
     pub(super) fn at(&self, then: Duration) -> Option<Fabric> {
         let after = self.moments.partition_point(|(at, _)| *at <= then);
-        let (_, packed) = self.moments.get(after.saturating_sub(1))?;
+        let (_, packed) = self.moments.get(after.checked_sub(1)?)?;
         unpack(packed)
     }
 
@@ -168,6 +187,21 @@ mod tests {
             history.take(&Fabric { at, ..Fabric::default() });
         }
         assert_eq!(history.span().map(|(_, last)| last), Some(Duration::ZERO));
+    }
+
+    #[test]
+    fn there_is_no_state_before_the_start_or_during_an_interruption() {
+        let state = |seconds| Fabric { at: Duration::from_secs(seconds), ..Fabric::default() };
+        let mut history = History::default();
+        history.take(&state(100));
+        for _ in 0..2 {
+            history.interrupt(&"eu-1".parse().unwrap());
+        }
+        history.take(&state(105));
+
+        let known = [99, 100, 103, 105].map(|at| history.at(Duration::from_secs(at)).is_some());
+        assert_eq!(known, [false, true, false, true]);
+        assert_eq!(history.newest(40, Duration::MAX).len(), 2);
     }
 
     #[test]

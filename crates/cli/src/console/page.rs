@@ -1,4 +1,4 @@
-//! The pages of the console. Each consists of parts, and only changed parts are sent again.
+//! The pages of the console. Each consists of parts, and the script replaces only those that change.
 
 mod explain;
 mod fabric;
@@ -11,7 +11,7 @@ mod requests;
 mod table;
 mod timeline;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use maud::{DOCTYPE, Markup, html};
 
@@ -29,8 +29,11 @@ use crate::{
 pub(super) struct Page {
     title: String,
     /// The parts from top to bottom, each with the id of its element.
-    pub(super) parts: Vec<(&'static str, Markup)>,
+    parts: Vec<(&'static str, Markup)>,
 }
+
+/// Most warnings about missing data that are listed. The commands print all.
+const WARNINGS_MAX: usize = 8;
 
 /// Path and name of each view, from left to right.
 const TABS: [(&str, &str); 6] = [
@@ -45,8 +48,10 @@ const TABS: [(&str, &str); 6] = [
 /// Returns the page for a URL, or `None` if the path is unknown.
 pub(super) async fn page(poller: &Arc<Poller>, url: &PageUrl) -> Option<Page> {
     let now = poller.now();
+    let (_, title) = TABS.into_iter().find(|(path, _)| *path == url.path)?;
     let mut page = match url.path.as_str() {
         "/" => fabric::page(poller, &now, url),
+        _ if now.trouble.is_some() => Page::new(title, vec![("outage", outage(&now))]),
         "/messages" => messages::page(&now, url),
         "/requests" => Box::pin(requests::page(poller, &now, url)).await,
         "/nodes" => Box::pin(nodes::page(poller, &now)).await,
@@ -97,18 +102,41 @@ impl Page {
     }
 }
 
-/// Returns a part as an element with its id.
-pub(super) fn element(id: &str, inner: &Markup) -> Markup {
-    html! { div id=(id) class="part" { (inner) } }
+fn part(parts: &[(&'static str, Markup)], wanted: impl Fn(&str) -> bool) -> Markup {
+    html! { @for (id, inner) in parts.iter().filter(|(id, _)| wanted(id)) { div id=(id) class="part" { (inner) } } }
 }
 
-fn part(parts: &[(&'static str, Markup)], wanted: impl Fn(&str) -> bool) -> Markup {
-    html! { @for (id, inner) in parts.iter().filter(|(id, _)| wanted(id)) { (element(id, inner)) } }
+/// Returns the time of day in UTC.
+fn clock(at: Duration) -> String {
+    human::moment(at).get(11..19).unwrap_or_default().to_owned()
+}
+
+/// Returns what a page shows instead of its data while the console cannot update them.
+fn outage(now: &Now) -> Markup {
+    html! {
+        section class="panel" aria-label="No data" {
+            div class="bar" { h2 { "The state of the fabric is unknown" } }
+            p class="problem" { "The console's gateway " (now.view.asked) " has not replied since " (clock(now.fabric.at)) " UTC." }
+            @if let Some(trouble) = &now.trouble { p class="hint" { (trouble) } }
+        }
+    }
+}
+
+/// Returns warnings about missing data, which belong above that data.
+fn warnings(lines: &[String]) -> Markup {
+    let more = lines.len().saturating_sub(WARNINGS_MAX);
+    html! {
+        @if !lines.is_empty() {
+            ul class="findings" {
+                @for line in lines.iter().take(WARNINGS_MAX) { li { (mark(Mark::Warning)) div { (line) } } }
+                @if more > 0 { li class="none" { "and " (more) " more" } }
+            }
+        }
+    }
 }
 
 /// Returns a line that shows how current the page is.
 fn state(now: &Now, url: &PageUrl) -> Markup {
-    let clock = |at| human::moment(at).get(11..19).unwrap_or_default().to_owned();
     let asked = now.view.asked.as_str();
     html! {
         @if let Some(trouble) = &now.trouble {

@@ -9,7 +9,7 @@ use antiphon_admin::Report;
 use tokio::{
     sync::watch,
     task::JoinHandle,
-    time::{Instant, MissedTickBehavior, interval, sleep},
+    time::{Instant, MissedTickBehavior, interval, sleep, timeout},
 };
 
 use super::{
@@ -17,17 +17,20 @@ use super::{
     commands::Commands,
     fabric::{Fabric, Frames},
     history::History,
-    source::{Live, Requests, Source, view},
+    source::{Live, Source, view},
     traffic::Traffic,
 };
 use crate::{
     Failure,
     check::show::Checked,
+    resource::requests::Records,
     source::{archive::Silent, node_changes::NodeChanges, nodes::FabricNodes, others, view::View},
 };
 
 /// Interval at which the connected gateway is polled, short enough to show a lost link at once.
 const PERIOD: Duration = Duration::from_secs(1);
+/// Time after which the pages no longer show the last state, if the connected gateway does not reply.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Shortest pause between two polls of the other gateways. The pause is also at least `REST` times
 /// as long as the last poll took.
 const PERIOD_OF_ALL: Duration = Duration::from_secs(2);
@@ -46,21 +49,21 @@ pub(super) struct Now {
     pub(super) view: View,
     pub(super) fabric: Fabric,
     pub(super) traffic: Traffic,
-    /// The error, if the last poll failed.
+    /// Commands that reach the same source.
+    pub(super) commands: Commands,
+    /// The error, if the last poll failed. The rest is then out of date.
     pub(super) trouble: Option<String>,
 }
 
 /// The data that all pages are made from.
 pub(super) struct Poller {
     pub(super) source: Source,
-    /// Commands that reach the same source.
-    pub(super) commands: Commands,
     /// Caches for slow answers.
-    pub(super) requests: Arc<CachedAnswer<Requests>>,
+    pub(super) requests: Arc<CachedAnswer<Records>>,
     pub(super) absent_nodes: Arc<CachedAnswer<FabricNodes>>,
     pub(super) checked: Arc<CachedAnswer<Checked>>,
     /// The id of the request whose details were shown last, and the cache for them.
-    request: Mutex<(String, Arc<CachedAnswer<Requests>>)>,
+    request: Mutex<(String, Arc<CachedAnswer<Records>>)>,
     now: watch::Sender<Arc<Now>>,
     history: Mutex<History>,
 }
@@ -68,14 +71,13 @@ pub(super) struct Poller {
 impl Poller {
     /// Reads the source for the first time.
     pub(super) async fn new(source: Source) -> Result<Self, Failure> {
-        let (first, commands) = match &source {
+        let first = match &source {
             Source::Live(live) => {
                 let own = live.own().await?;
-                let commands = Commands::of_gateways(&live.admin, &own.core.gateway);
                 let (others, silent) = live.others(&own).await?;
-                (view(own, others, silent), commands)
+                view(own, others, silent)
             }
-            Source::File(file) => (file.view()?, Commands::of_file(&file.path)),
+            Source::File(file) => file.view()?,
         };
         let mut traffic = Traffic::default();
         traffic.take(&first, None);
@@ -85,10 +87,10 @@ impl Poller {
         if !matches!(&source, Source::File(file) if file.is_simulated()) {
             history.take(&fabric);
         }
-        let now = Arc::new(Now { view: first, fabric, traffic, trouble: None });
+        let commands = source.commands(&first.asked);
+        let now = Arc::new(Now { view: first, fabric, traffic, commands, trouble: None });
         Ok(Self {
             source,
-            commands,
             requests: Arc::default(),
             absent_nodes: Arc::default(),
             checked: Arc::default(),
@@ -102,13 +104,8 @@ impl Poller {
         Arc::clone(&self.now.borrow())
     }
 
-    /// Returns a receiver that is notified of new data.
-    pub(super) fn subscribe(&self) -> watch::Receiver<Arc<Now>> {
-        self.now.subscribe()
-    }
-
     /// Returns the cache for the records of one request.
-    pub(super) fn request(&self, id: &str) -> Arc<CachedAnswer<Requests>> {
+    pub(super) fn request(&self, id: &str) -> Arc<CachedAnswer<Records>> {
         let mut last = self.request.lock().unwrap_or_else(PoisonError::into_inner);
         if last.0 != id {
             *last = (id.to_owned(), Arc::default());
@@ -172,8 +169,12 @@ impl Poller {
         };
         loop {
             ticks.tick().await;
-            match live.own().await {
+            match self.own(live).await {
                 Ok(own) => {
+                    if own.core.gateway != self.now().view.asked {
+                        // The others have only seemed silent, because the previous gateway was.
+                        all = All::default();
+                    }
                     all.ask(self, &own).await;
                     let new = view(own, all.reports.clone(), all.silent.clone());
                     self.take(new, &mut baseline);
@@ -181,6 +182,19 @@ impl Poller {
                 Err(failure) => self.fail(failure.to_string()),
             }
         }
+    }
+
+    /// Returns the report of the connected gateway. If that takes long, the pages show it meanwhile,
+    /// because the request to a frozen gateway fails only after several timeouts.
+    async fn own(&self, live: &Live) -> Result<Report, Failure> {
+        let mut own = Box::pin(live.own());
+        if let Ok(own) = timeout(REPLY_TIMEOUT, &mut own).await {
+            return own;
+        }
+        if self.now().trouble.is_none() {
+            self.fail(format!("no reply within {}s", REPLY_TIMEOUT.as_secs()));
+        }
+        own.await
     }
 
     /// Adds the changes of nodes to the timeline, until the process ends.
@@ -203,17 +217,26 @@ impl Poller {
         let before = self.now();
         let mut traffic = before.traffic.clone();
         traffic.take(&new, Some(&before.view));
-        let fabric = Fabric::new(&new, baseline);
+        let mut fabric = Fabric::new(&new, baseline);
+        fabric.keep_vanished_links(&before.fabric, &new);
         if new.at() >= baseline.at.saturating_add(RATE_SPAN) {
             *baseline = Frames::of(&before.view);
         }
         self.history().take(&fabric);
-        self.now.send_replace(Arc::new(Now { view: new, fabric, traffic, trouble: None }));
+        let commands = self.source.commands(&new.asked);
+        self.now.send_replace(Arc::new(Now {
+            view: new,
+            fabric,
+            traffic,
+            commands,
+            trouble: None,
+        }));
     }
 
     /// Keeps the last data and marks it as outdated.
     fn fail(&self, why: String) {
         let before = self.now();
+        self.history().interrupt(&before.view.asked);
         self.now.send_replace(Arc::new(Now { trouble: Some(why), ..(*before).clone() }));
     }
 }
@@ -222,6 +245,7 @@ impl Poller {
 type Others = (Vec<Arc<Report>>, Vec<Silent>);
 
 /// The other gateways. They are polled in the background, so that a silent one delays nothing.
+#[derive(Default)]
 struct All {
     reports: Vec<Arc<Report>>,
     silent: Vec<Silent>,
@@ -260,8 +284,6 @@ impl All {
             });
             self.take(reports, silent, own.at);
         }
-        // The connection may have moved to another gateway.
-        self.reports.retain(|report| report.core.gateway != own.core.gateway);
         if self.asking.is_none() && self.next.is_none_or(|next| next <= Instant::now()) {
             let (poller, own) = (Arc::clone(poller), own.clone());
             self.asking = Some(tokio::spawn(async move {

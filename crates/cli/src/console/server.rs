@@ -1,24 +1,20 @@
-//! The HTTP server of the console: pages, and updates of their parts.
+//! The HTTP server of the console.
 
-use std::{collections::BTreeMap, convert::Infallible, io, sync::Arc, time::Duration};
+use std::{io, sync::Arc};
 
 use axum::{
     Router,
     extract::{Request, State},
-    http::{HeaderMap, Method, StatusCode, Uri, header},
+    http::{Method, StatusCode, Uri, header},
     middleware::{self, Next},
-    response::{
-        IntoResponse, Response,
-        sse::{Event, KeepAlive, Sse},
-    },
+    response::{IntoResponse, Response},
     routing::get,
 };
-use futures_util::{Stream, stream};
 use tokio::net::TcpListener;
 
 use super::{
     access::{Access, Verdict},
-    page::{element, page},
+    page::page,
     poller::Poller,
     url::PageUrl,
 };
@@ -29,8 +25,6 @@ const STYLE: &str = include_str!("console.css");
 const ICON: &str = include_str!("icon.svg");
 
 const HTML: &str = "text/html; charset=utf-8";
-/// Longest interval at which an open page is updated, even if the gateways reported nothing new.
-const PERIOD: Duration = Duration::from_secs(2);
 
 /// Serves until the listener fails.
 pub(super) async fn serve(
@@ -48,7 +42,6 @@ pub(super) async fn serve(
             file("text/css; charset=utf-8", [map::COLOURS, map::STYLE, STYLE].concat()),
         )
         .route("/icon.svg", file("image/svg+xml", ICON.to_owned()))
-        .route("/live", get(live))
         .fallback(document)
         .layer(middleware::from_fn_with_state(access, protect))
         .with_state(poller);
@@ -85,43 +78,4 @@ async fn document(State(poller): State<Arc<Poller>>, uri: Uri) -> Response {
     };
     let document = page.document(&poller.now().fabric.name, &url).into_string();
     ([(header::CONTENT_TYPE, HTML)], document).into_response()
-}
-
-/// The page that a browser shows, with the parts as they were last sent.
-struct Seen {
-    poller: Arc<Poller>,
-    url: PageUrl,
-    parts: BTreeMap<&'static str, String>,
-    first: bool,
-}
-
-/// Sends the parts of a page whenever they change. All parts are sent at first, because they may
-/// have changed since the browser loaded the page.
-async fn live(State(poller): State<Arc<Poller>>, uri: Uri, _headers: HeaderMap) -> Response {
-    let url = PageUrl::parse(url(&uri).get("page").unwrap_or("/"));
-    let seen = Seen { poller, url, parts: BTreeMap::new(), first: true };
-    Sse::new(changes(seen)).keep_alive(KeepAlive::default()).into_response()
-}
-
-fn changes(seen: Seen) -> impl Stream<Item = Result<Event, Infallible>> {
-    stream::unfold(seen, |mut seen| async move {
-        loop {
-            if !std::mem::take(&mut seen.first) {
-                let mut news = seen.poller.subscribe();
-                let _either = tokio::time::timeout(PERIOD, news.changed()).await;
-            }
-            let page = page(&seen.poller, &seen.url).await?;
-            let mut changed = String::new();
-            for (id, inner) in page.parts {
-                let part = element(id, &inner).into_string();
-                if seen.parts.get(id) != Some(&part) {
-                    changed.push_str(&part);
-                    seen.parts.insert(id, part);
-                }
-            }
-            if !changed.is_empty() {
-                return Some((Ok(Event::default().data(changed)), seen));
-            }
-        }
-    })
 }

@@ -3,16 +3,17 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use antiphon_admin::{Address, Answer, Report, ReportQuery, nodes::NodesQuery};
-use antiphon_core::{ExplainQuery, Explanation, NodeChangesView, RequestsQuery, RequestsView};
+use antiphon_core::{ExplainQuery, Explanation, GatewayId, NodeChangesView, RequestsQuery};
 use antiphon_lab::Manifest;
 use anyhow::anyhow;
 use tokio::sync::Mutex;
 
-use super::file::File;
+use super::{commands::Commands, file::File};
 use crate::{
     Failure,
     check::show::Checked,
     command,
+    resource::requests::Records,
     source::admin::{AdminArgs, AdminConnection},
     source::archive::Silent,
     source::ask_others,
@@ -39,13 +40,14 @@ pub(super) enum Source {
 /// The connection to one gateway, and the addresses of others that can replace it.
 pub(super) struct Live {
     pub(super) admin: AdminArgs,
-    /// Addresses to try, the one from the command line first. Only a lab has several.
-    addresses: Vec<Address>,
-    connected: Mutex<Option<AdminConnection>>,
+    connection: Mutex<Connection>,
 }
 
-/// The records of requests from every gateway that answered.
-pub(super) type Requests = Vec<Answer<RequestsView>>;
+struct Connection {
+    /// Addresses to try, in this order. Only a lab has several.
+    addresses: Vec<Address>,
+    open: Option<AdminConnection>,
+}
 
 impl Source {
     /// Reads the file, or finds the addresses of the gateways.
@@ -62,11 +64,16 @@ impl Source {
                 others.filter(|other| addresses.first() != Some(other)).collect();
             addresses.extend(others);
         }
-        Ok(Self::Live(Box::new(Live {
-            admin: admin.clone(),
-            addresses,
-            connected: Mutex::default(),
-        })))
+        let connection = Mutex::new(Connection { addresses, open: None });
+        Ok(Self::Live(Box::new(Live { admin: admin.clone(), connection })))
+    }
+
+    /// Returns the commands that read from this source, through the gateway that the console asks.
+    pub(super) fn commands(&self, asked: &GatewayId) -> Commands {
+        match self {
+            Self::Live(live) => Commands::of_gateways(&live.admin, asked),
+            Self::File(file) => Commands::of_file(&file.path),
+        }
     }
 
     /// Returns true if the data can change.
@@ -75,16 +82,19 @@ impl Source {
     }
 
     /// Returns the gateways' records of requests.
-    pub(super) async fn requests(&self, wanted: RequestsQuery) -> Result<Requests, String> {
+    pub(super) async fn requests(&self, wanted: RequestsQuery) -> Result<Records, String> {
         match self {
             Self::Live(live) => live.requests(&wanted).await.map_err(|failure| failure.to_string()),
-            Self::File(file) => match file.archive.recorded(&wanted) {
-                recorded if !recorded.is_empty() => Ok(recorded),
-                _ => file.ask(|moment| {
-                    let names = file.archive.reports.iter().map(|report| &report.core.gateway);
-                    names.map(|name| moment.requests(name, &wanted)).collect()
-                }),
-            },
+            Self::File(file) => {
+                let mut answers = file.archive.recorded(&wanted);
+                if answers.is_empty() {
+                    answers = file.ask(|moment| {
+                        let names = file.archive.reports.iter().map(|report| &report.core.gateway);
+                        names.map(|name| moment.requests(name, &wanted)).collect()
+                    })?;
+                }
+                Ok(Records::of_archive(&file.archive, answers))
+            }
         }
     }
 
@@ -104,10 +114,12 @@ impl Source {
         }
     }
 
-    /// Runs the checks, without pings to nodes.
-    pub(super) async fn check(&self) -> Result<Checked, String> {
+    /// Runs the checks through the gateway that the console asks, without pings to nodes.
+    pub(super) async fn check(&self, asked: &GatewayId) -> Result<Checked, String> {
         let checked = match self {
-            Self::Live(live) => Box::pin(command::read::check::examine(&live.admin)).await,
+            Self::Live(live) => {
+                Box::pin(command::read::check::examine(&live.admin.in_lab_at(asked))).await
+            }
             Self::File(file) => command::read::check::examine_archive(file.path.clone()).await,
         };
         checked.map_err(|failure| failure.to_string())
@@ -118,14 +130,14 @@ impl Live {
     /// Returns the connection to a gateway. Without one, connects to the first gateway that
     /// answers.
     async fn gateway(&self) -> Result<AdminConnection, Failure> {
-        let mut connected = self.connected.lock().await;
-        if let Some(asked) = connected.as_ref() {
+        let Connection { addresses, open } = &mut *self.connection.lock().await;
+        if let Some(asked) = open {
             return Ok(asked.clone());
         }
         let mut failure = None;
-        for address in &self.addresses {
+        for address in addresses.iter() {
             match self.admin.connect_to(address).await {
-                Ok(asked) => return Ok(connected.insert(asked).clone()),
+                Ok(asked) => return Ok(open.insert(asked).clone()),
                 Err(why) => failure = failure.or(Some(why)),
             }
         }
@@ -136,12 +148,13 @@ impl Live {
     /// lost.
     pub(super) async fn own(&self) -> Result<Report, Failure> {
         let mut last = None;
-        for _ in 0..2 {
+        let addresses = self.connection.lock().await.addresses.len();
+        for _ in 0..=addresses {
             match self.gateway().await?.report().await {
                 Ok(report) => return Ok(report),
                 Err(failure) => last = Some(failure),
             }
-            *self.connected.lock().await = None;
+            self.connection.lock().await.abandon();
         }
         Err(last.unwrap_or_else(|| Failure::unanswered(anyhow!("no gateway answers"))))
     }
@@ -174,10 +187,10 @@ impl Live {
         Ok(answers)
     }
 
-    async fn requests(&self, wanted: &RequestsQuery) -> Result<Requests, Failure> {
+    async fn requests(&self, wanted: &RequestsQuery) -> Result<Records, Failure> {
         let mut asked = self.gateway().await?;
         let answers = command::read::requests::all::query_all(&mut asked, wanted, PATIENCE);
-        Ok(Box::pin(answers).await?.answers)
+        Box::pin(answers).await
     }
 
     async fn absent_nodes(&self) -> Result<FabricNodes, Failure> {
@@ -189,6 +202,15 @@ impl Live {
 
     async fn explain(&self, asked: &ExplainQuery) -> Result<Answer<Explanation>, Failure> {
         command::read::explain::ask(&mut self.gateway().await?, asked).await
+    }
+}
+
+impl Connection {
+    /// Closes the connection, and tries its address last from now on. The socket of a frozen gateway
+    /// still accepts connections, so no other gateway would ever get its turn.
+    fn abandon(&mut self) {
+        let Some(failed) = self.open.take() else { return };
+        self.addresses.sort_by_key(|address| address == failed.address());
     }
 }
 

@@ -6,8 +6,9 @@ use std::{
 };
 
 use antiphon_admin::Report;
-use antiphon_core::{DropReason, RegionId};
+use antiphon_core::{DropReason, GatewayId, RegionId};
 
+use super::history::MEMORY;
 use crate::{
     resource::{Total, add_count},
     source::view::View,
@@ -36,6 +37,9 @@ pub(super) struct Counts {
 pub(super) struct Traffic {
     /// Totals since the gateways started, without those that do not answer.
     pub(super) total: BTreeMap<Pair, Counts>,
+    /// The gateways that have counted in the totals within [`MEMORY`], each with its region and the
+    /// last such time.
+    pub(super) counted: BTreeMap<GatewayId, (RegionId, Duration)>,
     /// Numbers of messages sent and lost in each step, the newest last.
     steps: VecDeque<(Duration, BTreeMap<Pair, [u64; 2]>)>,
 }
@@ -60,6 +64,11 @@ impl Traffic {
     /// Adds new reports. The difference from `before` is counted in the step of the reports' time.
     pub(super) fn take(&mut self, now: &View, before: Option<&View>) {
         self.total = counts(now.reports());
+        let at = now.at();
+        for Report { core, .. } in now.reports() {
+            self.counted.insert(core.gateway.clone(), (core.region.clone(), at));
+        }
+        self.counted.retain(|_, (_, last)| last.saturating_add(MEMORY) > at);
         let step = Duration::from_secs(now.at().as_secs() / STEP.as_secs() * STEP.as_secs());
         if self.steps.back().is_none_or(|(last, _)| *last < step) {
             self.steps.push_back((step, BTreeMap::new()));

@@ -227,7 +227,7 @@ impl Row {
     }
 
     fn of_request(region: &RegionId, entry: &AuditedRequest) -> Self {
-        let merged = Merged { request: view(region, entry), parts: Vec::new() };
+        let merged = Merged::of(view(region, entry));
         let outcome = Outcome::of(&merged);
         let content = entry.content.as_ref();
         let body = content.and_then(|content| content.body).map(|fault| match fault {
@@ -300,6 +300,9 @@ fn view(region: &RegionId, entry: &AuditedRequest) -> RequestView {
         refused: entry.refused.iter().map(rejected).collect(),
         local: entry.local.iter().map(rejected).collect(),
         kept_from: kept_from.collect(),
+        unreachable: Default::default(),
+        for_other_regions: 0,
+        siblings: Vec::new(),
         sent: entry.sent.iter().map(units).collect(),
         returned: returned.collect(),
         published: Vec::new(),

@@ -190,7 +190,7 @@ pub fn document(report: &Report) -> Document<'_> {
         count: view.count,
         last_minute: view.recent,
     });
-    let examples = core.examples.iter().rev().map(|DropExample { at, dropped }| Example {
+    let examples = core.examples.iter().rev().map(|DropExample { at, dropped, .. }| Example {
         at: (*at).into(),
         reason: dropped.reason,
         to: dropped.to.as_ref(),

@@ -4,16 +4,18 @@ mod content;
 mod document;
 mod merged;
 mod outcome;
+mod records;
 
 use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_core::{RegionId, RequestView};
 
 pub use self::{
-    content::{caller, nodes, what},
+    content::{caller, nodes, recorded_nodes, what},
     document::{Document, document},
     merged::{Merged, Part, merge},
     outcome::{Outcome, Problem, ProblemKind, RegionOutcome, Sent},
+    records::Records,
 };
 use crate::output::{
     human, summary,
@@ -53,7 +55,7 @@ fn row(merged: &Merged, now: Duration) -> Vec<Cell> {
         Cell::optional(caller(request)),
         Cell::optional(merged.client_region()),
         Cell::optional(what(request)),
-        Cell::optional(nodes(request)),
+        Cell::optional(recorded_nodes(merged)),
         regions(&outcome).into(),
         answers(outcome.answers()),
         problems(outcome.problems(), outcome.away()),
@@ -114,7 +116,7 @@ pub fn properties(merged: &Merged, outcome: &Outcome, now: Duration) -> Table {
     pairs.extend([
         ("from", Cell::optional(merged.client_region())),
         ("what", Cell::optional(what(request))),
-        ("nodes", Cell::optional(nodes(request))),
+        ("nodes", Cell::optional(recorded_nodes(merged))),
     ]);
     if let Some(asked) = &request.asked {
         pairs.extend([

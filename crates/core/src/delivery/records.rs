@@ -29,7 +29,7 @@ use antiphon_wire::{Collective, RequestHead};
 use bytes::Bytes;
 
 use crate::{
-    DropReason, Now, RegionId, Tally, Target, delivery::account::OutcomeChange,
+    Absence, DropReason, GatewayId, Now, RegionId, Tally, Target, delivery::account::OutcomeChange,
     model::policy::CallerProof,
 };
 
@@ -131,6 +131,12 @@ struct Record {
     /// Regions that did not get a message although they offer the collective, with the reason and
     /// the number of messages.
     kept_from: Vec<(RegionId, &'static str, u64)>,
+    /// The regions that were away or lost when their last hints ruled them out.
+    unreachable: BTreeMap<RegionId, Absence>,
+    /// The number of messages for a node that the complete hints of our region do not list.
+    for_other_regions: u64,
+    /// The siblings that were active when the first message entered here.
+    siblings: Vec<GatewayId>,
     /// Units of the request, by destination region.
     sent: Vec<(RegionId, Tally)>,
     /// Replies published or dropped here, by region of origin.
@@ -175,6 +181,15 @@ pub(crate) struct RequestMessage<'a> {
     pub(crate) is_federated: bool,
     /// The result of verifying the caller's signature.
     pub(crate) proof: CallerProof,
+}
+
+/// What hints showed about a message at the time of the decision.
+#[derive(Debug)]
+pub(crate) struct HintedMessage {
+    /// True if the complete hints of our region do not list the message's node.
+    pub(crate) is_for_other_region: bool,
+    /// The regions that are away or lost, and that only their last hints have ruled out.
+    pub(crate) unreachable: Vec<(RegionId, Absence)>,
 }
 
 /// The numbers of messages that were published here, and of those that were dropped.
@@ -228,6 +243,24 @@ impl Records {
         if let UnitDestination::Request(to) = destination {
             self.audit_ended(id, to, change);
         }
+    }
+
+    /// Notes the siblings that may get the other messages of a request, if this was its first one here.
+    pub(crate) fn shared_with(&mut self, id: RecordId, siblings: impl Iterator<Item = GatewayId>) {
+        let Some(record) = self.records.get_mut(&id).filter(|it| it.messages == 1) else { return };
+        record.siblings = siblings.collect();
+        let grown = record.siblings.len() * ENTRY_BYTES;
+        self.grow(id, grown);
+    }
+
+    /// Adds what hints showed about one message of a request.
+    pub(crate) fn hinted(&mut self, id: RecordId, hinted: HintedMessage) {
+        let Some(record) = self.records.get_mut(&id) else { return };
+        record.for_other_regions += u64::from(hinted.is_for_other_region);
+        let before = record.unreachable.len();
+        record.unreachable.extend(hinted.unreachable);
+        let grown = (record.unreachable.len() - before) * ENTRY_BYTES;
+        self.grow(id, grown);
     }
 
     /// Returns the number of messages of a request that were published here.
@@ -386,6 +419,9 @@ impl Record {
             refused: BTreeMap::new(),
             local: BTreeMap::new(),
             kept_from: Vec::new(),
+            unreachable: BTreeMap::new(),
+            for_other_regions: 0,
+            siblings: Vec::new(),
             sent: Vec::new(),
             returned: Vec::new(),
             published: Vec::new(),

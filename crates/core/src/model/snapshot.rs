@@ -537,6 +537,9 @@ pub struct LocalView {
 pub struct DropExample {
     /// The time of the drop, since 1970-01-01 UTC.
     pub at: Duration,
+    /// The region that the message came from; `None` in reports of 0.10.0 and earlier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<RegionId>,
     /// The message.
     #[serde(flatten)]
     pub dropped: Dropped,

@@ -264,7 +264,9 @@ impl Shell {
 
     /// Returns the records of requests.
     pub(crate) fn requests(&self, query: &RequestsQuery) -> Answer<RequestsView> {
-        self.answer_with(RECORDS_SCHEMA, self.core.requests(query, self.clock.now()))
+        let now = self.clock.now();
+        let records = RequestsView { uptime: Some(now.mono), ..self.core.requests(query, now) };
+        self.answer_with(RECORDS_SCHEMA, records)
     }
 
     /// Explains what the gateway would decide about a message. If our region signs it for a caller

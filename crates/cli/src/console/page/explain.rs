@@ -48,7 +48,7 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now, url: &PageUrl) -> Page
         section aria-label="Result" {
             div class="bar" { h2 { "Result" } p class="hint" { "from a gateway of the region, which decides about real messages in the same way" } }
             (answer)
-            @if explained.is_ok() { (command(&line(&poller.commands, fabric, url))) }
+            @if explained.is_ok() { (command(&line(&now.commands, fabric, url))) }
         }
     };
     let parts =
@@ -137,7 +137,7 @@ fn form(fabric: &Fabric, url: &PageUrl) -> Markup {
     let value = |key: &str| url.get(key).unwrap_or_default().to_owned();
     let pairs = pairs(fabric);
     html! {
-        form class="ask" action="/explain" data-live="" {
+        form class="ask" action="/explain" autocomplete="off" data-live="" {
             label { "From region" select name="from" { @for region in &fabric.regions {
                 option selected[region.name.as_str() == from] { (region.name) }
             } } }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use antiphon_core::RegionId;
 use maud::html;
 
-use super::{Page, panel, regions::regions, timeline};
+use super::{Page, clock, outage, panel, regions::regions, timeline};
 use crate::{
     console::{
         fabric::{Fabric, Link},
@@ -21,6 +21,20 @@ use crate::{
 pub(super) fn page(poller: &Poller, now: &Now, url: &PageUrl) -> Page {
     let then = url.get("at").and_then(|at| at.parse().ok()).map(Duration::from_millis);
     let past = then.and_then(|then| poller.history().at(then));
+    let unknown = match (then, &past) {
+        (Some(then), None) => Some(html! {
+            section class="panel" aria-label="No data" {
+                div class="bar" { h2 { "No data for " (clock(then)) " UTC" } }
+                p class="hint" { "The console has no state of the fabric from that time." }
+            }
+        }),
+        (None, _) if now.trouble.is_some() => Some(outage(now)),
+        (None, _) | (Some(_), Some(_)) => None,
+    };
+    let timeline = ("timeline", timeline::timeline(&poller.history(), url));
+    if let Some(unknown) = unknown {
+        return Page::new("Fabric", vec![("map", unknown), ("panel", html! {}), timeline]);
+    }
     let fabric = past.as_ref().unwrap_or(&now.fabric);
     let traffic = past.is_none().then_some(&now.traffic);
     let drawn = html! {
@@ -29,11 +43,8 @@ pub(super) fn page(poller: &Poller, now: &Now, url: &PageUrl) -> Page {
         @if fabric.is_large() { (regions(fabric, url)) }
     };
     let live = past.is_none().then_some(&now.view);
-    let parts = vec![
-        ("map", drawn),
-        ("panel", panel::panel(&poller.commands, fabric, live, url)),
-        ("timeline", timeline::timeline(&poller.history(), url)),
-    ];
+    let parts =
+        vec![("map", drawn), ("panel", panel::panel(&now.commands, fabric, live, url)), timeline];
     Page::new("Fabric", parts)
 }
 

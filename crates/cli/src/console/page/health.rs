@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use antiphon_core::{Alarm, OrderView};
 use maud::{Markup, html};
 
-use super::{Page, change, command, mark};
+use super::{Page, change, clock, command, mark};
 use crate::{
     check::{
         Advice, Answer, State,
@@ -33,16 +33,17 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
     let this = Arc::clone(poller);
     // An archive does not change, so it is checked once.
     let fresh = if poller.source.is_live() { now.view.period(FRESH) } else { Duration::MAX };
-    let checked = poller.checked.get(fresh, async move { this.source.check().await }).await;
+    let asked = now.view.asked.clone();
+    let checked = poller.checked.get(fresh, async move { this.source.check(&asked).await }).await;
     let inner = match checked.as_deref() {
         None => html! { p class="none" { "The checks are running …" } },
         Some(Err(why)) => html! { p class="problem" { (why) } },
-        Some(Ok(checked)) => answers(&poller.commands, checked),
+        Some(Ok(checked)) => answers(&now.commands, checked),
     };
     let parts = vec![
         ("checks", inner),
         ("absent", html! { @for line in &now.fabric.absent { p class="none" { (line) } } }),
-        ("orders", orders(&poller.commands, now)),
+        ("orders", orders(&now.commands, now)),
         ("observed", observed(now)),
         ("certificates", certificates(&now.fabric)),
     ];
@@ -51,15 +52,9 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
 
 fn answers(commands: &Commands, checked: &Checked) -> Markup {
     let wrong = checked.faults();
-    let count = |state| checked.count(state);
-    let some = |state, word: &str| human::count(count(state), word);
     html! {
         section aria-label="Checks" {
-            div class="bar" { h2 { "Checks" } p class="hint" {
-                (count(State::Good)) " good, " (some(State::Warning, "warning")) ", " (some(State::Problem, "problem")) ", "
-                @if checked.accepted() > 0 { (checked.accepted()) " accepted, " }
-                (count(State::Unknown) - checked.skipped()) " unknown, at " (human::moment(checked.at).get(11..19).unwrap_or_default()) " UTC"
-            } }
+            div class="bar" { h2 { "Checks" } p class="hint" { (checked.summary().trim_end()) ", at " (clock(checked.at)) " UTC" } }
             @if wrong.is_empty() { p class="fine" { (mark(Mark::Good)) "No problems found." } }
             @for answer in wrong { (finding(commands, answer, checked.detail)) }
             details {

@@ -2,10 +2,13 @@
 
 mod pairs;
 
+use std::collections::BTreeMap;
+
+use antiphon_admin::Report;
 use antiphon_core::{DropExample, GatewayId, RegionId};
 use maud::{Markup, html};
 
-use super::Page;
+use super::{Page, warnings};
 use crate::{
     console::{
         poller::Now,
@@ -39,10 +42,30 @@ pub(super) fn page(now: &Now, url: &PageUrl) -> Page {
         };
         return Page::new(
             "Messages",
-            vec![("cell", detail), ("matrix", pairs::pairs(&now.traffic))],
+            vec![("gaps", gaps(now)), ("cell", detail), ("matrix", pairs::pairs(&now.traffic))],
         );
     }
-    Page::new("Messages", vec![("matrix", matrix(now, chosen.as_ref())), ("cell", detail)])
+    let matrix = matrix(now, chosen.as_ref());
+    Page::new("Messages", vec![("gaps", gaps(now)), ("matrix", matrix), ("cell", detail)])
+}
+
+/// Returns a warning for each gateway that does not report, because the totals lack its messages.
+fn gaps(now: &Now) -> Markup {
+    // A gateway that has stopped is no longer asked, so it is not among the silent ones.
+    let gone = now.traffic.counted.iter().filter(|(_, (_, last))| *last < now.fabric.at);
+    let mut missing: BTreeMap<_, _> =
+        gone.map(|(gateway, (region, _))| (gateway, (region, "it no longer reports"))).collect();
+    for silent in &now.view.silent {
+        if silent.away {
+            missing.remove(&silent.gateway);
+        } else {
+            missing.insert(&silent.gateway, (&silent.region, silent.reason.as_str()));
+        }
+    }
+    let lines = missing.into_iter().map(|(gateway, (region, reason))| {
+        format!("records are missing from {gateway} of {region}, so totals are too low: {reason}")
+    });
+    warnings(&lines.collect::<Vec<_>>())
 }
 
 fn matrix(now: &Now, chosen: Option<&Pair>) -> Markup {
@@ -147,7 +170,7 @@ fn detail(now: &Now, pair: &Pair, url: &PageUrl) -> Markup {
         ("in doubt", counts.in_doubt),
         ("on their way", counts.pending),
     ];
-    let examples = examples(now, to);
+    let examples = examples(now, pair);
     let title = format!("From {from} to {to}");
     html! {
         section aria-label=(title) {
@@ -163,7 +186,7 @@ fn detail(now: &Now, pair: &Pair, url: &PageUrl) -> Markup {
                 } }
             }
             @if !examples.is_empty() {
-                h3 { "Latest drops on the way to " (to) }
+                h3 { "Latest drops on the way from " (from) " to " (to) }
                 div class="wide" tabindex="0" role="group" aria-label="Examples" { table {
                     thead { tr { th scope="col" { "Time" } th scope="col" { "Gateway" } th scope="col" { "Reason" } th scope="col" { "Subject" } th scope="col" { "Request" } } }
                     tbody { @for (gateway, example) in examples { tr {
@@ -180,12 +203,16 @@ fn detail(now: &Now, pair: &Pair, url: &PageUrl) -> Markup {
     }
 }
 
-fn examples<'a>(now: &'a Now, to: &RegionId) -> Vec<(&'a GatewayId, &'a DropExample)> {
-    let all = now.view.reports().flat_map(|report| {
-        report.core.examples.iter().map(|example| (&report.core.gateway, example))
-    });
-    let mut all: Vec<_> =
-        all.filter(|(_, example)| example.dropped.to.as_ref() == Some(to)).collect();
+fn examples<'a>(now: &'a Now, (from, to): &Pair) -> Vec<(&'a GatewayId, &'a DropExample)> {
+    let mut all = Vec::new();
+    for Report { core, .. } in now.view.reports() {
+        // Reports of 0.10.0 do not name the origin. Most messages are dropped where they enter.
+        let matching = core.examples.iter().filter(|example| {
+            example.from.as_ref().unwrap_or(&core.region) == from
+                && example.dropped.to.as_ref() == Some(to)
+        });
+        all.extend(matching.map(|example| (&core.gateway, example)));
+    }
     all.sort_by_key(|(_, example)| std::cmp::Reverse(example.at));
     all.truncate(EXAMPLES_MAX);
     all

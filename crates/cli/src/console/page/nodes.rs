@@ -1,26 +1,30 @@
 //! The Nodes page: how many nodes each region has, and which are gone.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use antiphon_admin::nodes::NodeCounts;
 use antiphon_core::RegionId;
 use maud::{Markup, html};
 
-use super::{Page, command, table::table};
+use super::{Page, command, table::table, warnings};
 use crate::{
     console::{
         fabric::Fabric,
         poller::{Now, Poller},
     },
     output::{
-        CommandLine, human, summary,
+        CommandLine, human,
         table::{Cell, Column, Table},
     },
     resource::{
         Total,
         nodes::{self, Shown},
     },
-    source::nodes::{FabricNodes, UnknownNodes},
+    source::nodes::FabricNodes,
 };
 
 /// Interval at which the names are queried.
@@ -45,16 +49,28 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
             (names)
             @if poller.source.is_live() {
                 p class="hint" { "This command also pings all nodes, and lists those that are connected but do not answer:" }
-                (command(&poller.commands.asking(missing)))
+                (command(&now.commands.asking(missing)))
             }
         }
     };
-    Page::new("Nodes", vec![("counts", counts(now)), ("gone", names)])
+    let counts = match found.as_deref() {
+        Some(Ok(found)) => html! { (warnings(&nodes::gaps(found))) (counts(now, found)) },
+        Some(Err(_)) if !poller.source.is_live() => counts(now, &FabricNodes::default()),
+        // Only the lists show whether the numbers in the reports are current.
+        None | Some(Err(_)) => html! {},
+    };
+    Page::new("Nodes", vec![("counts", counts), ("gone", names)])
 }
 
-/// Returns the number of nodes in each region whose gateways know it.
-fn counts(now: &Now) -> Markup {
-    let reports = now.view.reports();
+/// Returns the number of nodes in each region. It is unknown where the list is missing or out of date.
+fn counts(now: &Now, found: &FabricNodes) -> Markup {
+    let outdated = found.regions.iter().filter(|list| !list.problem.is_empty());
+    let missing = found.unknown.iter().filter(|list| !list.away).map(|list| &list.region);
+    let unknown: BTreeSet<&RegionId> = outdated.map(|list| &list.region).chain(missing).collect();
+    let silent: BTreeSet<_> = now.view.silent.iter().map(|silent| &silent.gateway).collect();
+    let reports = now.view.reports().filter(|report| {
+        !silent.contains(&report.core.gateway) && !unknown.contains(&report.core.region)
+    });
     let known = reports.filter_map(|report| Some((&report.core.region, report.daemon.nodes?)));
     let regions: BTreeMap<&RegionId, NodeCounts> = known.collect();
     let columns = vec![
@@ -77,6 +93,9 @@ fn counts(now: &Now) -> Markup {
     shown.rows = listed
         .map(|(region, nodes)| row(region.as_str(), [nodes.connected, nodes.silent, nodes.left]))
         .collect();
+    for region in unknown {
+        shown.rows.push([region.as_str(), "unknown", "unknown", "unknown"].map(Cell::from).into());
+    }
     if !complete.is_empty() {
         let name = format!("{} with all nodes", human::count(complete.len() as u64, "region"));
         shown
@@ -92,29 +111,8 @@ fn gone(found: &FabricNodes, fabric: &Fabric) -> Markup {
     let mut shown = nodes::rows(found, Shown::Missing, fabric.at);
     let more = shown.rows.len().saturating_sub(SHOWN_MAX);
     shown.rows.truncate(SHOWN_MAX);
-    let (away, unknown): (Vec<_>, Vec<_>) = found.unknown.iter().cloned().partition(|it| it.away);
     html! {
         (table(&shown))
         @if more > 0 { p class="hint" { "and " (human::count(more as u64, "more node")) } }
-        @if let Some(line) = antiphon_client::away_line(away.iter().map(|site| &site.region)) { p class="hint" { (line) } }
-        @if fabric.is_large() {
-            @for (reason, regions) in by_reason(&unknown) {
-                p class="hint" { (summary::names(regions).unwrap_or_default()) ": " (reason) }
-            }
-        } @else {
-            @for unknown in &unknown {
-                p class="hint" { "Region " (unknown.region) ": " (unknown.reason) }
-            }
-        }
     }
-}
-
-/// Returns the regions whose nodes are unknown, by the reason without the gateway's name before it.
-fn by_reason(unknown: &[UnknownNodes]) -> BTreeMap<&str, Vec<&RegionId>> {
-    let mut regions: BTreeMap<&str, Vec<&RegionId>> = BTreeMap::new();
-    for UnknownNodes { region, reason, .. } in unknown {
-        let reason = reason.split_once(": ").map_or(reason.as_str(), |(_, reason)| reason);
-        regions.entry(reason).or_default().push(region);
-    }
-    regions
 }

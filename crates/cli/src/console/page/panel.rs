@@ -64,6 +64,9 @@ fn whole(fabric: &Fabric, url: &PageUrl) -> Markup {
     let reached = fabric.regions.iter().filter(|region| region.mark != Mark::Problem).count();
     let up = fabric.links.iter().filter(|link| link.state == LinkState::Up).count();
     let wrong = wrong(fabric);
+    let is_unheard = |gateway: &&Gateway| gateway.mark == Mark::Good && gateway.silent.is_some();
+    let unheard = fabric.gateways().map(|(_, gateway)| gateway).filter(is_unheard);
+    let unheard = summary::names(unheard.map(|gateway| &gateway.name));
     html! {
         section class="panel" aria-label="Overview" {
             div class="bar" { h2 { "Overview" } }
@@ -73,8 +76,9 @@ fn whole(fabric: &Fabric, url: &PageUrl) -> Markup {
                 div { dt { "links up" } dd { (up) small { " of " (fabric.links.len()) } } }
             }
             @for line in &fabric.absent { p class="none" { (line) } }
+            @if let Some(names) = &unheard { p class="none" { "No report from " (names) "." } }
             @if wrong.is_empty() {
-                p class="fine" { (mark(Mark::Good)) "No gateway reports a problem." a href="/health" { "All checks" } }
+                p class="fine" { (mark(Mark::Good)) "No " @if unheard.is_some() { "other " } "gateway reports a problem." a href="/health" { "All checks" } }
             } @else {
                 ul class="findings" {
                     @for ((Reverse(how), text), names) in wrong.iter().take(SHOWN_MAX) {
@@ -276,9 +280,10 @@ mod tests {
             mark: Mark::Problem,
             state: "lost".to_owned(),
             version: String::new(),
-            incarnation: 1,
+            incarnation: Some(1),
             certificate: None,
             findings: vec![(Mark::Warning, "halted".to_owned())],
+            alarms: None,
             silent: None,
         };
         let listed = |gateway: &Gateway| {

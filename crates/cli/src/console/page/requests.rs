@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 use antiphon_core::RequestsQuery;
 use maud::{Markup, html};
 
-use super::{Page, command, mark, table::table};
+use super::{Page, command, mark, table::table, warnings};
 use crate::{
     console::{
         commands::Commands,
@@ -20,7 +20,7 @@ use crate::{
         CommandLine, human,
         summary::{Detail, names},
     },
-    resource::requests::{self, Merged, Outcome, merge},
+    resource::requests::{self, Merged, Outcome},
 };
 
 /// Most requests that are listed.
@@ -40,7 +40,10 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now, url: &PageUrl) -> Page
     let inner = match answers.as_deref() {
         None => waiting(),
         Some(Err(why)) => html! { p class="none" { (why) } },
-        Some(Ok(answers)) => list(&merge(answers, LIMIT), &now.fabric, &poller.commands),
+        Some(Ok(records)) => {
+            let all = records.merged(LIMIT);
+            html! { (warnings(&records.warnings(&all))) (list(&all, &now.fabric, &now.commands)) }
+        }
     };
     let inner = html! {
         section aria-label="Requests" {
@@ -103,11 +106,14 @@ fn row(merged: &Merged, fabric: &Fabric) -> Markup {
                 @if let Some(region) = merged.client_region() { " in " (region) }
             }
             td class="text" { a href=(href) { (what) } }
-            td class="text" data-name="nodes" { (requests::nodes(request).unwrap_or_default()) }
+            td class="text" data-name="nodes" { (requests::recorded_nodes(merged).unwrap_or_default()) }
             td data-name="regions" { (regions) }
             td class="n" data-name="answers" { @if answers > 0 { (answers) } @else { "-" } }
             td data-name="problems" {
-                @if let Some(problems) = problems { (mark(Mark::Problem)) (problems) } @else { "none" }
+                @if let Some(problems) = problems { (mark(Mark::Problem)) (problems) }
+                @else if let Some(away) = outcome.away() { (away) }
+                @else if merged.is_partial { "none known" }
+                @else { "none" }
             }
         }
     }
@@ -126,19 +132,20 @@ async fn one_request(poller: &Arc<Poller>, now: &Now, id: &str) -> Page {
     let inner = match answers.as_deref() {
         None => waiting(),
         Some(Err(why)) => html! { p class="none" { (why) } },
-        Some(Ok(answers)) => match merge(answers, 1).as_slice() {
-            [request] => {
-                let outcome = Outcome::of(request);
-                html! {
+        Some(Ok(records)) => {
+            let found = records.merged(1);
+            html! {
+                (warnings(&records.warnings(&found)))
+                @if let [request] = found.as_slice() {
+                    @let outcome = Outcome::of(request);
                     (picture::picture(request, &outcome, Detail::of(outcome.regions.len())))
                     (table(&requests::properties(request, &outcome, now.fabric.at)))
                     (counted_answers())
+                } @else {
+                    p class="none" { "No gateway that answered has a record of this request. Gateways keep their records for up to 15 minutes." }
                 }
             }
-            _ => {
-                html! { p class="none" { "No gateway that answered has a record of this request. Gateways keep their records for up to 15 minutes." } }
-            }
-        },
+        }
     };
     let inner = html! {
         section aria-label="Request" {

@@ -3,6 +3,7 @@
 use antiphon_core::{RequestContent, RequestView, RequestedNodes};
 use antiphon_wire::CallerParts;
 
+use super::Merged;
 use crate::resource::Total;
 
 /// The action that fetches the files of a task before it runs.
@@ -49,8 +50,18 @@ pub fn nodes(request: &RequestView) -> Option<String> {
     })
 }
 
+/// Returns the [`nodes`] of a request. Their number is only a minimum if it comes from counting
+/// messages, and a gateway's records are missing.
+pub fn recorded_nodes(Merged { request, is_partial, .. }: &Merged) -> Option<String> {
+    let is_counted = request.content.as_ref().is_some_and(|content| {
+        matches!(content.nodes, RequestedNodes::Named { count: None, .. }) && named(request) > 1
+    });
+    let nodes = nodes(request)?;
+    Some(if *is_partial && is_counted { format!("at least {nodes}") } else { nodes })
+}
+
 /// Returns the number of nodes in a directed request.
-fn named(request: &RequestView) -> u64 {
+pub(super) fn named(request: &RequestView) -> u64 {
     if request.messages > 0 {
         // With `--federations`, one message names many nodes. Its region gets a unit for each.
         let units = request.sent.iter().map(|sent| sent.tally.created);

@@ -57,6 +57,9 @@ struct Request<'a> {
     local: &'a [RejectedMessages],
     /// Regions that have the collective, but did not get the message.
     kept_from: &'a [RejectedRegion],
+    /// The regions in `kept_from` that were lost or away at the time.
+    #[schemars(extend("$comment" = "since 0.11.0"))]
+    unreachable: Vec<&'a RegionId>,
     /// Messages that were sent to other regions.
     sent: Vec<Sent<'a>>,
     /// Answers that came back for the client.
@@ -175,6 +178,7 @@ fn request(view: &RequestView) -> Request<'_> {
         refused: &view.refused,
         local: &view.local,
         kept_from: &view.kept_from,
+        unreachable: view.unreachable.keys().collect(),
         sent: view.sent.iter().map(sent).collect(),
         returned: &view.returned,
         published: published.collect(),

@@ -1,6 +1,6 @@
 //! Merges the records that several gateways have of the same requests.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_admin::Answer;
 use antiphon_core::{
@@ -17,6 +17,10 @@ pub struct Merged {
     pub request: RequestView,
     /// The record of each gateway.
     pub parts: Vec<Part>,
+    /// The time since its first message. Each gateway measures it by its own clock.
+    pub age: Duration,
+    /// True if the records of a gateway that may have handled it are missing.
+    pub is_partial: bool,
 }
 
 /// The record that one gateway has of a request.
@@ -29,6 +33,11 @@ pub struct Part {
 }
 
 impl Merged {
+    /// Creates a request from its merged record alone.
+    pub(crate) fn of(request: RequestView) -> Self {
+        Self { request, parts: Vec::new(), age: Duration::ZERO, is_partial: false }
+    }
+
     fn is_observed_in(&self, region: &RegionId) -> bool {
         self.parts.iter().any(|part| part.region == *region && part.record.observed.is_some())
     }
@@ -47,6 +56,7 @@ pub fn merge(answers: &[Answer<RequestsView>], limit: usize) -> Vec<Merged> {
     for answer in answers {
         for request in &answer.content.requests {
             let part = Part { region: answer.region.clone(), record: request.clone() };
+            let age = answer.at.saturating_sub(request.first);
             match all.get_mut(request.request.as_str()) {
                 // Each gateway of a region that observes has recorded the whole request.
                 Some(known)
@@ -54,9 +64,10 @@ pub fn merge(answers: &[Answer<RequestsView>], limit: usize) -> Vec<Merged> {
                 Some(known) => {
                     add(&mut known.request, request);
                     known.parts.push(part);
+                    known.age = known.age.max(age);
                 }
                 None => {
-                    let merged = Merged { request: request.clone(), parts: vec![part] };
+                    let merged = Merged { parts: vec![part], age, ..Merged::of(request.clone()) };
                     all.insert(&request.request, merged);
                 }
             }
@@ -90,6 +101,8 @@ fn add(known: &mut RequestView, other: &RequestView) {
     add_all(&mut known.kept_from, &other.kept_from, kept, |it, more| {
         add_count(&mut it.count, more.count)
     });
+    known.unreachable.extend(other.unreachable.clone());
+    add_count(&mut known.for_other_regions, other.for_other_regions);
     add_all(&mut known.sent, &other.sent, |it| it.region.clone(), add_units);
     add_all(&mut known.answered, &other.answered, |it| it.region.clone(), add_units);
     known.answers_in_doubt.extend(other.answers_in_doubt.iter().cloned());

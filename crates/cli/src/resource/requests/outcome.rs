@@ -1,15 +1,18 @@
 //! The outcome of a request: the regions that got it, their answers, and the messages that were
 //! refused, lost or are in doubt.
 
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use antiphon_core::{DropReason, RegionId, RequestView, RequestedNodes, Tally};
 
-use super::{Merged, merged::add_tally};
+use super::{Merged, content::named, merged::add_tally};
 use crate::{
     output::human,
     resource::{Total, add_count, drops::is_loss},
 };
+
+/// The age from which a request is late, if a region has neither confirmed it nor replied.
+const LATE: Duration = Duration::from_secs(2);
 
 /// The outcome of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,7 +36,7 @@ pub struct RegionOutcome {
     pub sent: Option<Sent>,
     /// The messages that would have gone to the region, if gateways did not only observe.
     pub observed: u64,
-    /// The reason why the region did not get the request: the label of a rejection.
+    /// The reason why the region did not get the request, for people.
     pub not_sent: Option<String>,
     /// The answers that came to the client from this region. `None` inside the client's own region,
     /// where gateways do not see them.
@@ -69,6 +72,13 @@ pub struct Problem {
 pub enum ProblemKind {
     /// Requests, of which there are this many for the region.
     RequestOf(u64),
+    /// All messages for the region, of a request that names nodes. They show nothing about the
+    /// region's share of these nodes: without its hints, a region is sent the message for every node.
+    NotReached,
+    /// The request, which was not sent because the region was lost.
+    Unreachable,
+    /// Requests that are still on their way long after they were sent.
+    Late,
     /// Answers.
     Answer,
     /// Answers that a broker may have discarded before a gateway could count them.
@@ -92,7 +102,7 @@ impl RegionOutcome {
             }
             Some(Sent { all: 1, delivered: 1, .. }) => Some("delivered".to_owned()),
             Some(Sent { all, delivered, .. }) => Some(format!("{delivered} of {all} delivered")),
-            None => self.not_sent.as_deref().map(not_sent),
+            None => self.not_sent.clone(),
         };
         let client = self.has_client.then(|| "asked from here".to_owned());
         let observed = human::count(self.observed, "message");
@@ -106,6 +116,11 @@ impl fmt::Display for Problem {
         match (self.kind, self.count) {
             (ProblemKind::RequestOf(0 | 1), 1) => {}
             (ProblemKind::RequestOf(all), count) => write!(f, "{count} of {} ", all.max(count))?,
+            (ProblemKind::NotReached, _) => {
+                return write!(f, "not reached ({})", self.reason.unwrap_or(DropReason::Unknown));
+            }
+            (ProblemKind::Unreachable, _) => return f.write_str("unreachable at the time"),
+            (ProblemKind::Late, _) => return f.write_str("not reached yet"),
             (ProblemKind::UncountedAnswers, _) => {
                 return f.write_str("answers may be missing (a gateway lost its broker)");
             }
@@ -135,6 +150,7 @@ impl Outcome {
         outcome.add_requests(merged);
         outcome.add_answers(merged);
         outcome.add_kept_from(request);
+        outcome.note_unreached(merged);
         if let Some(region) = merged.client_region() {
             let is_reached = may_have_own_nodes(request, outcome.answers());
             let own = outcome.regions.entry(region.clone()).or_default();
@@ -212,8 +228,7 @@ impl Outcome {
         add_count(&mut known.all, sent.all);
         add_count(&mut known.delivered, sent.delivered);
         add_count(&mut known.pending, sent.pending);
-        outcome.is_reached |=
-            [sent.delivered, sent.pending, in_doubt].iter().any(|count| *count > 0);
+        outcome.is_reached |= sent.delivered > 0 || sent.pending > 0 || in_doubt > 0;
         outcome.problems.extend(problems(ProblemKind::RequestOf(sent.all), dropped, in_doubt));
     }
 
@@ -236,27 +251,61 @@ impl Outcome {
         }
     }
 
-    /// Adds the regions that did not get the request. If the request names nodes, a rule that
-    /// excludes a region is not a problem, because the region may not have these nodes.
+    /// Adds the regions that did not get the request, or some of its messages.
     fn add_kept_from(&mut self, request: &RequestView) {
-        let content = request.content.as_ref();
-        let is_named =
-            content.is_some_and(|content| matches!(content.nodes, RequestedNodes::Named { .. }));
         for kept in &request.kept_from {
             let outcome = self.regions.entry(kept.region.clone()).or_default();
-            if outcome.sent.is_some() {
-                continue;
-            }
-            outcome.not_sent = Some(kept.why.clone());
             let refusal = DropReason::from_label(&kept.why).filter(|reason| !reason.is_local());
+            if refusal.is_some() || outcome.not_sent.is_none() {
+                outcome.not_sent = Some(not_sent(&kept.why));
+            }
+            // A policy may exclude a region that does not have the named nodes anyway. That is its
+            // normal work, whereas a halt is an exception that every user should see.
+            let is_harmless = (is_named(request) || outcome.sent.is_some())
+                && refusal != Some(DropReason::Halted);
             let is_known = request.refused.iter().any(|rejected| Some(rejected.reason) == refusal);
-            let is_observed = request.observed.is_some();
-            if let Some(reason) = refusal.filter(|_| !is_named && !is_known && !is_observed) {
+            if refusal.is_some() && !is_harmless && !is_known && request.observed.is_none() {
                 let kind = ProblemKind::RequestOf(request.messages);
-                outcome.problems.push(Problem { kind, count: kept.count, reason: Some(reason) });
+                outcome.problems.push(Problem { kind, count: kept.count, reason: refusal });
+            }
+        }
+        for (region, absence) in &request.unreachable {
+            let outcome = self.regions.entry(region.clone()).or_default();
+            if absence.is_away {
+                outcome.not_sent = Some("not sent: it was away".to_owned());
+            } else if outcome.problems.is_empty() {
+                outcome.not_sent = Some("not sent".to_owned());
+                let kind = ProblemKind::Unreachable;
+                outcome.problems.push(Problem { kind, count: 0, reason: None });
             }
         }
     }
+
+    /// Marks the regions to which messages were sent, but which show no sign of any of them.
+    fn note_unreached(&mut self, merged: &Merged) {
+        for outcome in self.regions.values_mut() {
+            let has_answered = outcome.answers.is_some_and(|answers| answers > 0);
+            outcome.is_reached |= has_answered;
+            let Some(sent) = outcome.sent.filter(|sent| sent.delivered == 0 && !has_answered)
+            else {
+                continue;
+            };
+            if sent.pending == sent.all && sent.pending > 0 && merged.age >= LATE {
+                outcome.is_reached = false;
+                let kind = ProblemKind::Late;
+                outcome.problems.push(Problem { kind, count: sent.pending, reason: None });
+            } else if !outcome.is_reached && is_named(&merged.request) {
+                let losses =
+                    outcome.problems.iter_mut().filter(|it| it.reason.is_some_and(is_loss));
+                losses.for_each(|problem| problem.kind = ProblemKind::NotReached);
+            }
+        }
+    }
+}
+
+fn is_named(request: &RequestView) -> bool {
+    let nodes = request.content.as_ref().map(|content| &content.nodes);
+    matches!(nodes, Some(RequestedNodes::Named { .. }))
 }
 
 /// Returns why a region did not get a request, from the label of the rejection.
@@ -288,12 +337,14 @@ fn problems(kind: ProblemKind, dropped: &BTreeMap<DropReason, u64>, in_doubt: u6
 }
 
 /// Returns true if nodes of the client's own region may have got the request. If the request names
-/// nodes, this is assumed when no other region answered.
+/// nodes, this is assumed unless answers or hints show that all of them are in other regions.
 fn may_have_own_nodes(request: &RequestView, answers: u64) -> bool {
     let Some(content) = &request.content else { return !request.local.is_empty() };
     let may_have = match content.nodes {
         RequestedNodes::All => true,
-        RequestedNodes::Named { .. } => answers == 0,
+        RequestedNodes::Named { count, .. } => {
+            count.unwrap_or_else(|| named(request)).max(1) > answers.max(request.for_other_regions)
+        }
         RequestedNodes::Service => false,
     };
     !content.is_federated && (may_have || !request.local.is_empty())

@@ -55,7 +55,11 @@ pub(crate) fn drop_now(report: &mut Report, reason: DropReason, to: Option<&str>
         size: 100,
         count: 3,
     };
-    report.core.examples.push(DropExample { at: NOW - Duration::from_secs(20), dropped });
+    report.core.examples.push(DropExample {
+        at: NOW - Duration::from_secs(20),
+        from: None,
+        dropped,
+    });
 }
 
 pub(crate) fn raise(report: &mut Report, alarm: Alarm) {

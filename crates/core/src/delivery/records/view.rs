@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Question, Record, Records, RequestContent};
-use crate::{DropReason, RegionId, Tally};
+use crate::{Absence, DropReason, GatewayId, RegionId, Tally};
 
 /// A query for records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +32,10 @@ pub struct RequestsView {
     pub kept: u64,
     /// The time for which a record is kept.
     pub memory: Duration,
+    /// The time since the gateway has started. It has no earlier records. Gateways of 0.10.0 and
+    /// simulated ones do not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uptime: Option<Duration>,
     /// The matching records, the latest first.
     pub requests: Vec<RequestView>,
 }
@@ -63,6 +67,16 @@ pub struct RequestView {
     pub local: Vec<RejectedMessages>,
     /// Regions that did not get a message although they offer the collective.
     pub kept_from: Vec<RejectedRegion>,
+    /// The regions in `kept_from` that were away or lost, so that only their last hints ruled them out.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unreachable: BTreeMap<RegionId, Absence>,
+    /// The number of `messages` for a node that the complete hints of this region do not list.
+    #[serde(default)]
+    pub for_other_regions: u64,
+    /// The siblings that may have got other messages of the request. The fabric forgets a stopped
+    /// gateway within minutes, and then only this shows that its records are missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub siblings: Vec<GatewayId>,
     /// Units of the request, by destination region.
     pub sent: Vec<RegionUnits>,
     /// Replies published here for the client, by region of origin.
@@ -201,6 +215,7 @@ impl Records {
             version: self.version,
             kept: self.records.len() as u64,
             memory: self.bounds.memory,
+            uptime: None,
             requests: found.map(Record::view).collect(),
         }
     }
@@ -234,6 +249,9 @@ impl Record {
             refused: rejected(&self.refused),
             local: rejected(&self.local),
             kept_from: kept_from.collect(),
+            unreachable: self.unreachable.clone(),
+            for_other_regions: self.for_other_regions,
+            siblings: self.siblings.clone(),
             sent: self.sent.iter().map(way).collect(),
             returned: returned.collect(),
             published: published.collect(),

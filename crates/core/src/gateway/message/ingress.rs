@@ -163,6 +163,8 @@ impl Gateway {
             RequestMessage { from, target, payload, is_federated: false, proof: facts.proof };
         let outcome = MessageOutcome::Decided { head, message, candidates: &decision.candidates };
         let record = self.ledger.record(head.id.as_str(), outcome, self.now);
+        let hinted = self.decider().hinted(&head.collective, target, &decision.candidates);
+        self.ledger.record_circumstances(record, hinted, view!(self));
         self.rules.count_exports(&facts, head, decision.judged(), 1);
         let decided =
             DecidedRequest { request: &request, facts: &facts, decision: &decision, record };

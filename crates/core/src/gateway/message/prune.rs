@@ -3,7 +3,8 @@
 use antiphon_wire::Collective;
 
 use crate::{
-    Candidate, Gateway, Hint, Holding, IdentityHash, RegionId, Rejection, Verdict,
+    Candidate, Gateway, Hint, Holding, IdentityHash, RegionId, Rejection, Target, Verdict,
+    delivery::records::HintedMessage,
     gateway::{
         message::decide::{Decider, DecisionInput},
         parts::hints::lookups::Listing,
@@ -79,6 +80,29 @@ impl Decider<'_> {
             }
         }
         expected
+    }
+
+    /// Returns what hints show about a message with these verdicts, for the record of its request.
+    pub(crate) fn hinted(
+        &self,
+        collective: &Collective,
+        target: &Target,
+        candidates: &[Candidate],
+    ) -> HintedMessage {
+        let own = |node| self.hints.hint_of(self.view.region(), collective, node, self.view);
+        let node = target.only_node().map(IdentityHash::of);
+        let unreachable = candidates
+            .iter()
+            .filter(|candidate| {
+                matches!(candidate.verdict, Verdict::Rejected(Rejection::NotThere { .. }))
+            })
+            .filter_map(|Candidate { region, .. }| {
+                Some((region.clone(), self.view.absence(region)?))
+            });
+        HintedMessage {
+            is_for_other_region: node.is_some_and(|node| own(node).holding == Holding::No),
+            unreachable: unreachable.collect(),
+        }
     }
 
     /// Returns true if other regions may be ruled out because the hints of this one list the node.

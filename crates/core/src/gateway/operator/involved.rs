@@ -25,6 +25,7 @@ impl RequestView {
         self.answered.clear();
         self.answers_in_doubt.retain(|doubted| doubted == region);
         self.kept_from.retain(|kept| kept.region == *region);
+        self.unreachable.retain(|absent, _| absent == region);
         self.returned.retain(|returned| returned.region == *region);
         self.vouched.retain(|vouched| vouched.region == *region);
         // The first node of a list may be in any region.

@@ -6,9 +6,9 @@ use std::{
 };
 
 use crate::{
-    AdvertKey, AdvertKind, AlarmView, DropExample, Gateway, GatewayId, GatewayState, LineView,
-    LinkStatus, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths, RegionView,
-    Route, Snapshot, Stamp, Tally, TallyKey, TallyView, UnitKind,
+    AdvertKey, AdvertKind, AlarmView, Gateway, GatewayId, GatewayState, LineView, LinkStatus,
+    LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths, RegionView, Route,
+    Snapshot, Stamp, Tally, TallyKey, TallyView, UnitKind,
     gateway::{
         fabric::{gossip::Gossip, peer::Peer},
         message::Traffic,
@@ -29,8 +29,7 @@ impl Gateway {
         let queues = self.traffic.queues.sizes();
         let queues =
             queues.map(|(priority, to, bytes)| QueueView { region: to.clone(), priority, bytes });
-        let examples = self.ledger.drops().examples.iter();
-        let examples = examples.map(|(at, it)| DropExample { at: at.unix, dropped: it.clone() });
+        let examples = self.ledger.drops().examples.iter().cloned();
         let tallies = self.ledger.account().tallies().iter().map(|(key, tally)| TallyView {
             key: key.clone(),
             tally: tally.clone(),

@@ -51,6 +51,44 @@ fn halt(bench: &mut Bench) {
     bench.handle(Event::Ordered { order: Box::new(order) });
 }
 
+#[test]
+fn record_shows_that_a_skipped_region_was_unreachable() {
+    for is_cut_off in [false, true] {
+        let mut bench = bench();
+        hear(&mut bench, hints_of(("us-1", "us"), 2, true, &[], &[]));
+        bench.wait(1);
+        if is_cut_off {
+            bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
+            bench.wait(10);
+        }
+        bench.handle(reading(true, &[NODE]));
+
+        request(&mut bench);
+
+        let record = record(&bench);
+        let us: RegionId = "us".parse().unwrap();
+        assert!(record.kept_from.iter().any(|kept| kept.region == us && kept.why == "not-there"));
+        assert_eq!(record.unreachable.contains_key(&us), is_cut_off);
+        assert_eq!(record.for_other_regions, 0);
+    }
+}
+
+#[test]
+fn record_counts_the_nodes_that_its_region_lacks() {
+    let mut bench = misled();
+    bench.handle(reading(true, &["other.example.net"]));
+    request(&mut bench);
+    assert_eq!(record(&bench).for_other_regions, 1);
+}
+
+#[test]
+fn record_names_the_siblings_that_share_the_request() {
+    let mut bench = misled();
+    add_reader(&mut bench);
+    request(&mut bench);
+    assert_eq!(record(&bench).siblings, ["eu-0".parse::<GatewayId>().unwrap()]);
+}
+
 /// Adds the sibling `eu-0`, which reads the brokers and whose filter matches the node.
 fn add_reader(bench: &mut Bench) {
     let mut adverts = vec![topology_of("eu-0", "eu", "eu-1"), offer_of("eu-0", "eu")];

@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
-use antiphon_admin::Answer;
-use antiphon_core::{GatewayId, RequestsQuery, RequestsView};
+use antiphon_core::RequestsQuery;
 use anyhow::anyhow;
 
 use super::{Args, archived};
 use crate::{
     Exit, Failure,
     output::{document::sorted, screen::message},
-    resource::{document::AllGateways, requests},
-    source::{admin::AdminConnection, archive::Silent, ask_others, stopped},
+    resource::{
+        document::AllGateways,
+        requests::{self, Records},
+    },
+    source::{admin::AdminConnection, ask_others, stopped},
 };
 
 /// Shows one row for each request, merged from the records of all gateways. JSON and YAML output
@@ -24,48 +26,25 @@ pub(super) async fn show(args: &Args) -> Result<Exit, Failure> {
             query_all(&mut asked, &args.wanted(0), args.timeout).await?
         }
     };
-    let at = records.at();
-    let Records { answers, silent, .. } = records;
-    let missing = crate::source::absence::print_away(&silent);
-    for gateway in &missing {
-        message(format_args!("{} of {}: {}", gateway.gateway, gateway.region, gateway.reason));
-    }
-    let requests = requests::merge(&answers, args.limit);
+    let requests = records.merged(args.limit);
+    records.warnings(&requests).into_iter().for_each(message);
     if let (Some(begin), []) = (&args.request, requests.as_slice()) {
         return Err(Failure::problem(anyhow!(
             "no gateway that answered has a record of request {begin}"
         )));
     }
     if let Some(format) = args.output.of_document() {
-        let gateways = answers.iter().map(|answer| sorted(&requests::document(answer))).collect();
-        format.show(&AllGateways { noun: "requests", gateways, silent: &silent })?;
+        let documents = records.answers.iter().map(requests::document);
+        let gateways = documents.map(|document| sorted(&document)).collect();
+        format.show(&AllGateways { noun: "requests", gateways, silent: &records.silent })?;
     } else {
         let tables = match (&args.request, requests.as_slice()) {
-            (Some(_), [request]) => requests::detail(request, at),
-            _ => vec![requests::rows(&requests, at)],
+            (Some(_), [request]) => requests::detail(request, records.at()),
+            _ => vec![requests::rows(&requests, records.at())],
         };
         args.output.screen().show_tables(&tables)?;
     }
-    Ok(if missing.is_empty() { Exit::Good } else { Exit::Problem })
-}
-
-/// The requests that several gateways remember.
-pub(crate) struct Records {
-    /// The gateway that was queried first.
-    pub(crate) asked: GatewayId,
-    /// The answers, ordered by gateway.
-    pub(crate) answers: Vec<Answer<RequestsView>>,
-    /// Gateways that did not answer.
-    pub(crate) silent: Vec<Silent>,
-}
-
-impl Records {
-    /// Returns the time of the answers, by the clock of the gateway that was queried first. Clocks
-    /// of other regions may be wrong.
-    fn at(&self) -> Duration {
-        let own = self.answers.iter().find(|answer| answer.gateway == self.asked);
-        own.or(self.answers.first()).map(|answer| answer.at).unwrap_or_default()
-    }
+    Ok(if records.is_complete() { Exit::Good } else { Exit::Problem })
 }
 
 /// Queries every gateway in parallel.

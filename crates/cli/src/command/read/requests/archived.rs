@@ -3,17 +3,12 @@
 
 use std::path::Path;
 
-use antiphon_admin::{Answer, Report};
+use antiphon_admin::Answer;
 use antiphon_core::{RequestsQuery, RequestsView};
 use anyhow::Context;
 
-use super::all::Records;
 use crate::{
-    simulation::snapshot::SimulatedFabric,
-    source::{
-        archive::{Archive, Silent},
-        target::Target,
-    },
+    resource::requests::Records, simulation::snapshot::SimulatedFabric, source::archive::Archive,
 };
 
 /// Returns the requests that one gateway remembered: the one that was queried for the archive.
@@ -37,11 +32,5 @@ pub(super) fn of_all(file: &Path, wanted: &RequestsQuery) -> anyhow::Result<Reco
         let names = archive.reports.iter().map(|report| &report.core.gateway);
         answers = names.map(|name| moment.requests(name, wanted)).collect::<anyhow::Result<_>>()?;
     }
-    let mut silent = archive.silent;
-    for Report { core, .. } in &archive.reports {
-        if answers.iter().all(|answer| answer.gateway != core.gateway) {
-            silent.push(Silent::new(Target::of(core), "the archive lacks its requests"));
-        }
-    }
-    Ok(Records { asked: archive.asked, answers, silent })
+    Ok(Records::of_archive(&archive, answers))
 }

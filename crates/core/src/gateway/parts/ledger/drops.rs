@@ -9,8 +9,8 @@ use std::{
 
 use super::Ledger;
 use crate::{
-    Action, Creator, DropReason, DropView, Dropped, EndToEnd, Frame, Now, Outcome, Receipt,
-    RegionId, UnitId,
+    Action, Creator, DropExample, DropReason, DropView, Dropped, EndToEnd, Frame, Now, Outcome,
+    Receipt, RegionId, UnitId,
     delivery::{queue::Discarded, queued::Queued, records::Units},
     gateway::parts::view::FabricView,
     model::expiring_map::ExpiringMap,
@@ -36,7 +36,7 @@ pub(crate) struct Drops {
     /// The requests that stay in their region, by reason.
     pub(crate) local: Counters<DropReason>,
     /// The latest drops, newest last.
-    pub(crate) examples: VecDeque<(Now, Dropped)>,
+    pub(crate) examples: VecDeque<DropExample>,
     /// Messages that a gateway published and that came back from the broker. They are not lost.
     pub(crate) marked: u64,
     /// Messages on our region's reply subjects that are not for this fabric: Choria's own broker
@@ -148,7 +148,7 @@ pub(crate) struct LocalRequest<'a> {
 
 impl Drops {
     /// Counts a dropped message, and keeps it as an example.
-    fn add(&mut self, dropped: &Dropped, view: FabricView<'_>) {
+    fn add(&mut self, dropped: &Dropped, from: &RegionId, view: FabricView<'_>) {
         let now = view.now;
         let key = (dropped.reason, dropped.to.clone());
         let total = self.dropped.add(key.clone(), dropped.count, now.mono);
@@ -158,7 +158,8 @@ impl Drops {
         if self.examples.len() == EXAMPLES_MAX {
             self.examples.pop_front();
         }
-        self.examples.push_back((now, dropped.clone()));
+        let (from, dropped) = (Some(from.clone()), dropped.clone());
+        self.examples.push_back(DropExample { at: now.unix, from, dropped });
     }
 
     /// Returns the counters by reason and destination.
@@ -224,7 +225,15 @@ impl Ledger {
                 Dropped { reason, to, subject: cut(subject), request: None, size, count: 1 }
             }
         };
-        self.drops.add(&dropped, view);
+        let from = match message {
+            Undelivered::Message { .. }
+            | Undelivered::Targets { .. }
+            | Undelivered::Event { .. } => &view.me.region,
+            Undelivered::Frame(frame) => &frame.end.creator.region,
+            Undelivered::Unit(end, _) => &end.creator.region,
+            Undelivered::Publication { creator, .. } => &creator.region,
+        };
+        self.drops.add(&dropped, from, view);
         actions.push(Action::Dropped(Box::new(dropped)));
     }
 

@@ -12,7 +12,7 @@ use crate::{
     ObservedView, RegionId, Target,
     delivery::{
         observations::{Observed, ObservedNews},
-        records::{MessageOutcome, RecordId, RequestMessage, Units},
+        records::{HintedMessage, MessageOutcome, RecordId, RequestMessage, Units},
     },
     gateway::{
         message::read::addressed,
@@ -29,6 +29,22 @@ impl Ledger {
             self.observations.add(collective, observed, news, now.mono);
         }
         record
+    }
+
+    /// Adds the circumstances of a decision to the record of its request.
+    pub(crate) fn record_circumstances(
+        &mut self,
+        record: RecordId,
+        hinted: HintedMessage,
+        view: FabricView<'_>,
+    ) {
+        let siblings = view.adverts.database().gateways_of(view.region()).filter(|gateway| {
+            **gateway != view.me.gateway
+                && view.adverts.is_active_with_healthy_route(gateway, &view.fabric.routes)
+        });
+        let records = self.account.records_mut();
+        records.shared_with(record, siblings.cloned());
+        records.hinted(record, hinted);
     }
 
     /// Records the content of a client's request that is rejected before the decision.
