@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use antiphon_broker::{Broker, BrokerConfig, TlsOptions};
-use antiphon_client::cli::{PingArgs, ReqArgs};
+use antiphon_client::cli::{ExpectedRegions, PingArgs, ReqArgs};
 use antiphon_client::render::Style;
 use antiphon_client::{Console, Environment};
 use antiphon_identity::Credentials;
@@ -99,7 +99,8 @@ async fn ping_and_req_reach_a_node_through_a_real_broker() {
 
     let (mut ping_console, out, err) = console();
     let ping = PingArgs::parse(&["--config", config, "--expect", "1"]);
-    let exit = ping.run(&mut ping_console, &environment()).await;
+    let exit =
+        ping.run(&mut ping_console, &environment(), async { ExpectedRegions::default() }).await;
     assert_eq!(code(exit), code(ExitCode::SUCCESS), "{}", err.text());
     assert!(out.text().starts_with("n1.example.net  "), "{}", out.text());
 
@@ -135,7 +136,9 @@ async fn an_interrupted_ping_still_shows_its_statistics() {
     });
 
     let line = ["--config", config.to_str().unwrap(), "--timeout", "300"];
-    let exit = PingArgs::parse(&line).run(&mut console, &environment()).await;
+    let exit = PingArgs::parse(&line)
+        .run(&mut console, &environment(), async { ExpectedRegions::default() })
+        .await;
 
     assert_eq!(code(exit), code(ExitCode::SUCCESS), "{}", err.text());
     assert!(out.text().contains("\n1 replies max: "), "{}", out.text());
@@ -153,7 +156,7 @@ async fn a_broker_that_is_not_there_is_named() {
     let port = server.nats.port();
     server.nats.kill();
 
-    let exit = ping.run(&mut console, &environment()).await;
+    let exit = ping.run(&mut console, &environment(), async { ExpectedRegions::default() }).await;
 
     assert_eq!(code(exit), code(ExitCode::from(2)));
     let start = format!("error: cannot connect to nats://localhost:{port} within 1s: ");
@@ -181,7 +184,8 @@ async fn certificate_of_another_ca_is_named_with_its_cure() {
         let (mut console, _, err) = console();
 
         let ping = PingArgs::parse(&["--config", config.to_str().unwrap()]);
-        let exit = ping.run(&mut console, &environment()).await;
+        let exit =
+            ping.run(&mut console, &environment(), async { ExpectedRegions::default() }).await;
 
         assert_eq!(code(exit), code(ExitCode::from(2)), "{}", err.text());
         assert!(err.text().contains(&file) && err.text().contains(cure), "{}", err.text());

@@ -4,7 +4,7 @@ mod expiry;
 
 use std::process::ExitCode;
 
-use antiphon_client::cli::{PingArgs, ReqArgs};
+use antiphon_client::cli::{ExpectedRegions, PingArgs, ReqArgs};
 use antiphon_client::config::{Config, RemoteSigner, Security};
 use antiphon_client::render::Style;
 use antiphon_client::{Console, Environment, SignError, Signer, SignerError, one_line};
@@ -85,7 +85,9 @@ async fn a_command_ends_with_one_line_and_the_fitting_code() {
             owes_result: false,
         };
         let ping = PingArgs::parse(&args);
-        let exit = ping.run(&mut console, &Environment::default()).await;
+        let exit = ping
+            .run(&mut console, &Environment::default(), async { ExpectedRegions::default() })
+            .await;
         assert_eq!(err.text(), line);
         assert_eq!(format!("{exit:?}"), format!("{:?}", ExitCode::from(code)));
     }
