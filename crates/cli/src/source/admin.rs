@@ -132,6 +132,11 @@ impl AdminArgs {
         self.lab.as_deref()
     }
 
+    /// Returns the gateway that `--gateway` names.
+    pub(crate) fn gateway(&self) -> Option<&GatewayId> {
+        self.gateway.as_ref()
+    }
+
     /// Returns the arguments for another gateway of the same lab. Without a lab, they stay the same.
     pub(crate) fn in_lab_at(&self, gateway: &GatewayId) -> Self {
         let in_lab = self.lab.as_ref().map(|_| gateway.clone());
