@@ -161,7 +161,8 @@ async fn refused_poll_ends_the_rollout_and_the_printed_option_finishes_it() {
 
         assert_eq!(refused.code(), 2, "{refused:?}");
         assert!((1..=slots).contains(&runs(NODES).iter().sum::<usize>()), "{refused:?}");
-        assert!(refused.err.contains(REASON) && !refused.err.contains("rebooting"), "{refused:?}");
+        assert!(one_line(refused.result.as_ref().unwrap_err()).contains(REASON), "{refused:?}");
+        assert!(!refused.err.contains("rebooting"), "{refused:?}");
 
         user.log_in();
         end_all_work();
