@@ -52,7 +52,7 @@ async fn follow_advice(farm: &Farm, line: &str, said: &str) {
 #[ignore = "needs HAProxy: make test-balancer"]
 async fn first_advice_after_a_signal_leaves_no_server_drained() {
     let farm = Farm::up().await;
-    // Two batches of about three seconds each.
+    // Two batches, each of at least two seconds.
     farm.restart_faster();
     let file = farm.folder().join("restart.yaml");
     let text = fs::read_to_string(&file).unwrap();
@@ -64,7 +64,7 @@ async fn first_advice_after_a_signal_leaves_no_server_drained() {
         let line = LINE.replace("--job restart", &job);
         let signal = ["-INT", "-TERM", "-HUP"][usize::try_from(number % 3).unwrap()];
         // Multiplying by a large prime scatters the moments, the same way in each run of the test.
-        let moment = Duration::from_millis(number * 2_654_435_761 % 6000);
+        let moment = Duration::from_millis(number * 2_654_435_761 % 3800);
         let (output, said) = during_run(&farm, &line, "wave 1 of 1", async |pid| {
             sleep(moment).await;
             Command::new("kill").args([signal, &pid.to_string()]).status().await.unwrap();
