@@ -191,10 +191,12 @@ mod tests {
 
     #[test]
     fn actions_that_change_nothing_are_built_in() {
-        for (agent, actions) in READING {
-            let ddl = find(agent, &[]).unwrap();
-            assert!(actions.iter().all(|action| ddl.action(action).is_ok()), "{agent}");
-        }
+        let count = |agent: &str| {
+            let actions = find(agent, &[]).unwrap().actions;
+            actions.iter().filter(|action| changes_nothing(agent, &action.name)).count()
+        };
+        let agents = ["bolt_tasks", "choria_util", "package", "puppet", "service", "shell"];
+        assert_eq!(agents.map(count), [1, 3, 7, 2, 1, 3]);
     }
 
     #[test]
