@@ -82,5 +82,6 @@ fn zsh_and_fish_know_the_actions_and_that_a_job_is_not_a_file() {
 fn zsh_completes_options_after_an_action() {
     let script = script("zsh");
     assert!(script.contains("\n'*:inputs -- The action") && !script.contains("'*::"));
+    assert!(script.contains("inputs, as name=value:()' \\\n"));
     assert!(script.contains("\"*::: :->jobs\""));
 }

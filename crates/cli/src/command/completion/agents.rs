@@ -42,11 +42,17 @@ pub(super) fn zsh(command: Command) -> String {
         })
     });
     let actions = cases("(@AGENT@) compadd @ACTIONS@ ;;", " ");
-    generate(Shell::Zsh, command)
-        .replace(&format!("({PLACEHOLDER})"), &format!("{{case $line[1] in {actions} esac}}"))
-        // clap begins a list of values with two colons, after which zsh completes no option. It quotes the
-        // subcommands, which need them, with `"`.
-        .replace("\n'*::", "\n'*:")
+    let script = generate(Shell::Zsh, command)
+        .replace(&format!("({PLACEHOLDER})"), &format!("{{case $line[1] in {actions} esac}}"));
+    script.split_inclusive('\n').map(allow_options_in_list).collect()
+}
+
+/// Lets zsh complete options among the values of a list, such as the inputs after an action.
+fn allow_options_in_list(line: &str) -> String {
+    // After the two colons with which clap begins a list, zsh completes no option.
+    let Some(list) = line.strip_prefix("'*::") else { return line.to_owned() };
+    // If the values have no completion of their own, zsh would only list the options, and insert none.
+    format!("'*:{}", list.replace(":' \\\n", ":()' \\\n"))
 }
 
 fn agents() -> String {
