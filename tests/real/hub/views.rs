@@ -84,13 +84,15 @@ async fn assert_last_request(fabric: &HubFabric, at: &str, lost: &[&str]) {
     fabric.until(at, &format!("requests {id}"), is_right).await;
 }
 
-/// Waits until the console reports exactly the lost regions, and warns that their nodes are unknown.
+/// Waits until the console marks exactly the lost regions, and warns that their nodes are unknown.
+/// No gateway is ever restarted in these tests.
 async fn assert_console(console: &Console, lost: &[&str]) {
-    for (path, words) in [("/", " is lost"), ("/nodes", ":")] {
+    for (path, words) in [("/", ": problem"), ("/nodes", ":")] {
         let is_right = |page: &String| {
             let is_named =
                 |region: &&str| page.to_lowercase().contains(&format!("region {region}{words}"));
             page.contains("</html>")
+                && !page.contains("was restarted")
                 && REGIONS.into_iter().filter(is_named).eq(lost.iter().copied())
         };
         let shown = wait::until(PATIENCE, async || Some(console.page(path).await).filter(is_right));
