@@ -115,7 +115,7 @@ mod tests {
             assert_eq!(error.path, chain[0]);
             assert!(error.source.to_string().contains("belongs to user 1002"), "{error:?}");
             read(BOB).unwrap();
-            lchown(foreign, Some(ALICE), None).unwrap();
+            lchown(foreign, Some(ROOT), None).unwrap();
         }
     }
 }
