@@ -232,7 +232,9 @@ async fn playbook_is_finished_only_where_that_is_the_same_job() {
         (fleet.playbook("failing", "{}", "eu", &failing), 2),
     ] {
         let Ended { err, .. } = fleet.expect(&line, code).await;
-        assert!(err.contains(NOT_CONNECTED) && !err.contains("--except"), "{line}: {err}");
+        assert!(err.contains(NOT_CONNECTED), "{line}: {err}");
+        // The failed run has left a node midway, which only another run can finish.
+        assert_eq!(err.contains("--except"), code == 2, "{line}: {err}");
     }
 
     // After each node, a script lets the run go on, fail or crash.
