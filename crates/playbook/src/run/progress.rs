@@ -119,13 +119,20 @@ impl Run {
                 effects.strand(&prefix);
             }
         }
-        // If the check has failed on some of its nodes, the retry of these repeats it.
         let has_failed = list.failure.is_some() && list.failure != self.stopping;
-        if list.region.is_some()
-            && has_failed
-            && !list.nodes.iter().any(|node| self.failed.contains_key(node))
-            && let Some(Frame::Rolling(rolling)) = self.stack.last()
-        {
+        if list.region.is_some() && has_failed {
+            self.note_failed_check();
+        }
+    }
+
+    /// Notes that the current check has failed, so the nodes of its region and of the wave's further regions
+    /// are not done.
+    pub(super) fn note_failed_check(&mut self) {
+        let rolling = self.stack.iter().rev().find_map(|frame| match frame {
+            Frame::Rolling(rolling) => Some(rolling),
+            Frame::List(_) => None,
+        });
+        if let Some(rolling) = rolling {
             self.unverified.extend(rolling.unchecked(&self.setup.fleet).cloned());
         }
     }

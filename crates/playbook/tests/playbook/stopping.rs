@@ -67,6 +67,32 @@ fn failed_check_keeps_its_nodes_from_being_done() {
 }
 
 #[test]
+fn check_that_fails_on_one_node_keeps_the_others_from_being_done() {
+    let text = playbook("check: [{name: probe, action: a.probe}]", CHANGE, "");
+    let mut world = world(&text, |seen| &*seen.node == "ap1" && seen.step == "check ap / probe");
+
+    world.run();
+
+    assert_eq!(nodes_with(&world.replayed(), NodeProgress::Complete), "");
+}
+
+#[test]
+fn check_that_is_stopped_after_a_failed_attempt_keeps_its_nodes_from_being_done() {
+    let check = "check: [{name: probe, command: [probe], retry: {times: 9}}]";
+    let mut run = started(&playbook(check, CHANGE, ""));
+    answer(&mut run, "ap1");
+    answer(&mut run, "ap2");
+    let (ask, failure) = (run.open_ask().unwrap(), Answer { status: 1, ..Answer::default() });
+    run.handle(Event::Answered { ask, node: HERE.into(), answer: failure }, Duration::ZERO);
+
+    run.handle(Event::Stop { reason: "stopped".into() }, Duration::ZERO);
+    run.handle(Event::Tick, Duration::ZERO);
+
+    assert!(run.is_done());
+    assert_eq!(nodes_with(&run, NodeProgress::Unverified), "ap1 ap2");
+}
+
+#[test]
 fn batch_is_left_midway_if_its_last_step_fails_elsewhere() {
     for restore in [
         "{name: restore, command: [lb]}",
