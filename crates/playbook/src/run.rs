@@ -84,6 +84,8 @@ pub struct Run {
     latest_nodes: BTreeSet<Name>,
     /// The nodes whose check has failed.
     unverified: BTreeSet<Name>,
+    /// The nodes whose wave has begun, and whose check has not passed yet.
+    awaiting_check: BTreeSet<Name>,
     /// The nodes that may have executed steps before a crash, with these steps.
     unknown: BTreeMap<Name, Vec<String>>,
     /// True if a rollout has continued without counting a node on which Puppet is disabled.
@@ -154,6 +156,7 @@ impl Run {
             outer_steps: Vec::new(),
             latest_nodes: BTreeSet::new(),
             unverified: BTreeSet::new(),
+            awaiting_check: BTreeSet::new(),
             unknown: BTreeMap::new(),
             has_passed_over_disabled_nodes: false,
             skips_unsafe_requests: false,

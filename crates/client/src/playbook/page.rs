@@ -51,6 +51,7 @@ pub fn page(report: &Report) -> String {
                 (problems(report))
                 (groups("Left in the middle of their steps", &report.midway_groups()))
                 (groups("Undone early", &report.undone_groups()))
+                (groups("Not checked", &report.unchecked_groups()))
                 @if !report.in_effect.is_empty() {
                     h2 { "Still in effect while the run is paused" }
                     table {

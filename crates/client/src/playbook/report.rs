@@ -106,6 +106,9 @@ pub struct Report {
     /// The progress of each node that has got a step.
     #[serde(skip)]
     pub(crate) progress: BTreeMap<Name, NodeProgress>,
+    /// The nodes that are done although their check has not run, by region.
+    #[serde(skip)]
+    pub(crate) done_without_check: BTreeMap<Name, Vec<Name>>,
     /// The number of failed nodes in each region that has any.
     #[serde(skip)]
     pub(crate) failed_by_region: BTreeMap<Name, usize>,
@@ -259,6 +262,7 @@ impl Report {
             was_stopped: replayed.run.is_stopping(),
             in_effect: in_effect.map(|(step, nodes)| StepInEffect { step, nodes }).collect(),
             progress: replayed.run.node_progress(),
+            done_without_check: replayed.run.done_without_check(),
             failed_by_region,
             unconfirmed,
             went_offline,

@@ -32,6 +32,21 @@ impl Run {
         self.effects.nodes().map(|node| (node.clone(), progress(node))).collect()
     }
 
+    /// Returns the nodes that are done although their check has not run, by region. Omits a region in which the
+    /// wave has further nodes, because the run that changes these also checks the region.
+    pub fn done_without_check(&self) -> BTreeMap<Name, Vec<Name>> {
+        let progress = self.node_progress();
+        let is_done = |node: &Name| progress.get(node) == Some(&NodeProgress::Complete);
+        let mut regions: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
+        for node in self.alive(&Vec::from_iter(self.awaiting_check.iter().cloned())) {
+            if let Some(region) = self.setup.fleet.region(&node) {
+                regions.entry(region.clone()).or_default().push(node);
+            }
+        }
+        regions.retain(|_, nodes| nodes.iter().all(is_done));
+        regions
+    }
+
     /// Returns true if the current list has the playbook's own steps, and is neither a hook nor a check.
     pub(super) fn is_in_own_steps(&self) -> bool {
         let is_check = |frame: &Frame| matches!(frame, Frame::List(list) if list.region.is_some());
@@ -122,6 +137,10 @@ impl Run {
         let has_failed = list.failure.is_some() && list.failure != self.stopping;
         if list.region.is_some() && has_failed {
             self.note_failed_check();
+        } else if list.region.is_some() && list.failure.is_none() {
+            for node in &list.nodes {
+                self.awaiting_check.remove(node);
+            }
         }
     }
 

@@ -273,6 +273,9 @@ impl Run {
             rolling.wave += 1;
             return;
         }
+        if !rolling.rollout.check.is_empty() {
+            self.awaiting_check.extend(nodes.iter().cloned());
+        }
         let batch = wave.batch(&rolling.rollout, nodes.len());
         rolling.batches = nodes.chunks(batch).map(<[Name]>::to_vec).collect();
         rolling.next = Next::Batch(0);

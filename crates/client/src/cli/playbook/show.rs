@@ -244,6 +244,11 @@ fn left_behind(text: &mut String, report: &Report) {
     for group in report.undone_groups() {
         writeln!(text, "  {}: {}", group.label, group.nodes).ok();
     }
+    for group in report.unchecked_groups() {
+        writeln!(text, "  {}: {}", group.label, group.nodes).ok();
+        writeln!(text, "    check them yourself, because the job continues without that check")
+            .ok();
+    }
     for kept in &report.in_effect {
         writeln!(text, "  still in effect: {} on {}", kept.step, unfinished_nodes(&kept.nodes))
             .ok();

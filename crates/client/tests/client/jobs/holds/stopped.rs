@@ -90,6 +90,22 @@ async fn node_that_has_passed_every_step_is_done_after_a_stop() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn stop_names_the_check_that_no_rerun_will_run() {
+    let check = "check: [{name: soak, wait: 100s}, {name: probe, action: puppet.status}]";
+    // In the first batch, in the check, and after it.
+    for (seconds, is_named) in [(50, false), (350, true), (450, false)] {
+        let (site, _) = Site::of_machines(&NODES).await;
+        let steps = format!("{}, {REST}", rollout(check, &[CHANGE, REST]));
+        let line = site.playbook("{}", &steps) + " --job x";
+
+        let stopped = site.run_and_stop(&line, seconds, "").await;
+
+        assert_eq!(stopped.out.contains("done without the check of"), is_named, "{stopped:#?}");
+        assert_eq!(site.page().await.contains("Not checked"), is_named);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn hook_does_not_make_a_node_begin_its_steps() {
     let (site, _) = Site::of_machines(&NODES).await;
     let hook = "]\nalways: [{name: hook, on: fleet, action: puppet.enable}";
