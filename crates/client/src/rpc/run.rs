@@ -130,13 +130,18 @@ impl<'a, 'c> Run<'a, 'c> {
                 Targets::Nodes(_) | Targets::Broadcast | Targets::Service => group,
             };
             needs_pause = true;
-            let sent;
+            let mut sent = Vec::new();
+            let mut sending = Ok(());
             let group = match group {
                 // A query that a rate limit has refused can simply be repeated, so it is sent at once.
                 Targets::Nodes(batch)
                     if self.exchange.is_acting() && may_change && !batch.is_empty() =>
                 {
-                    sent = Box::pin(self.send_in_groups(batch, progress)).await?;
+                    sending = Box::pin(self.send_in_groups(batch, &mut sent, progress)).await;
+                    // If only a later group has failed, the earlier ones have acted, and their replies are needed.
+                    if sent.is_empty() && sending.is_err() {
+                        return sending;
+                    }
                     Targets::Nodes(&sent)
                 }
                 Targets::Nodes(_) | Targets::Broadcast | Targets::Service => {
@@ -150,6 +155,7 @@ impl<'a, 'c> Run<'a, 'c> {
                 self.survey = watch.survey.take();
                 watch.close(&mut self.exchange).await;
             }
+            sending?;
             if gathered? == Continue::No {
                 break;
             }

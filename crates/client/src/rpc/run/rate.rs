@@ -15,13 +15,15 @@ use crate::rpc::{CallError, Progress};
 const PAUSE: Duration = Duration::from_millis(100);
 
 impl Run<'_, '_> {
-    /// Sends a batch in groups, and returns the nodes to which it was sent. Their replies wait in the exchange.
+    /// Sends a batch in groups, and adds the nodes of each to `sent`. Their replies wait in the exchange, even
+    /// after an error.
     pub(super) async fn send_in_groups(
         &mut self,
         batch: &[Identity],
+        sent: &mut Vec<Identity>,
         progress: &mut dyn FnMut(Progress<'_>),
-    ) -> Result<Vec<Identity>, CallError> {
-        let (mut waiting, mut sent) = (batch.to_vec(), Vec::new());
+    ) -> Result<(), CallError> {
+        let mut waiting = batch.to_vec();
         self.check_last_group(progress).await?;
         while !waiting.is_empty() {
             let (client, deferred) = self.exchange.lend_client();
@@ -49,7 +51,7 @@ impl Run<'_, '_> {
                 defer_until(Instant::now() + PAUSE, client, deferred).await?;
             }
         }
-        Ok(sent)
+        Ok(())
     }
 
     /// Asks the gateways whether a limit has refused a part of the latest group.

@@ -93,9 +93,11 @@ impl User {
     }
 
     async fn roll_out(&self, options: &str) -> Ended {
-        let nodes = self.file("nodes");
-        let line =
-            format!("req shell start command=x --wait --nodes {} {options}", nodes.display());
+        self.request(&format!("shell start command=x --wait {options}")).await
+    }
+
+    async fn request(&self, arguments: &str) -> Ended {
+        let line = format!("req {arguments} --nodes {}", self.file("nodes").display());
         let home = ("HOME".to_owned(), self.home.path().display().to_string());
         let environment = Environment::new([home], self.home.path().to_owned());
         crate::grouping::run_in(&mut self.client().await, &line, environment).await
@@ -104,6 +106,25 @@ impl User {
 
 fn end_all_work() {
     NODES.iter().for_each(|name| with(name, |node| node.run_time = Duration::ZERO));
+}
+
+#[tokio::test]
+async fn replies_of_earlier_groups_are_kept_if_a_later_one_cannot_be_signed() {
+    let user = User::with_nodes().await;
+    let mut names = NODES.to_vec();
+    for number in 0..110 {
+        let name: &'static str = format!("n{number}.far.us").leak();
+        node(user.broker.connect(name), name, puppet_node, &user.log).await;
+        names.push(name);
+    }
+    fs::write(user.file("nodes"), names.join("\n")).unwrap();
+
+    let ended = user.request("shell start command=x -j").await;
+
+    let started = names.iter().filter(|name| runs([**name]) == [1]).count();
+    assert_eq!(started, 102, "{}", ended.err);
+    assert_eq!(ended.json()["replies"].as_array().unwrap().len(), started);
+    assert!(ended.code() == 2 && ended.err.contains(REASON), "{}", ended.err);
 }
 
 #[tokio::test]
