@@ -186,6 +186,12 @@ fn warn_of_failures_in_outputs(results: &Results, console: &mut Console) {
             by_reason.entry(reason).or_default().insert(reply.sender.as_str());
         }
     }
+    // At a terminal, the closing lines name the commonest failure.
+    let is_only_failure =
+        by_reason.len() == 1 && results.replies.iter().all(|reply| reply.status.is_ok());
+    if console.progress && is_only_failure {
+        return;
+    }
     let mut by_reason: Vec<_> = by_reason.into_iter().collect();
     by_reason.sort_by_key(|(_, nodes)| Reverse(nodes.len()));
     for (reason, nodes) in by_reason.iter().take(REASONS_MAX) {

@@ -196,6 +196,19 @@ async fn failed_command_keeps_its_reply_and_its_row() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn failed_command_is_named_once_at_a_terminal() {
+    let outputs = json!({"exitcode": 1, "success": true, "stdout": "", "stderr": "disk full"});
+    let site = Site::replying(outputs).await;
+    let list = site.write("both", &NODES.join("\n"));
+
+    let line = format!("req shell run command=x --np --nodes {list}");
+    let ended = site.run_on_screen(&line, 24).await;
+
+    assert!(ended.err.contains("Failed on a, b: exit code 1: disk full"), "{ended:#?}");
+    assert!(!ended.err.contains("warning: failed on"), "{ended:#?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn condition_on_the_exit_code_replaces_the_rule_except_in_a_rollout() {
     for (options, code) in [
         ("--show-if exitcode=1", 0),
