@@ -128,6 +128,11 @@ impl View {
         self.columns.describe_last_run()
     }
 
+    /// Returns true if the table marks the Puppet runs whose logs are missing.
+    pub(super) fn marks_unconfirmed_runs(&self) -> bool {
+        self.columns.have_run_detail()
+    }
+
     /// Prints the table on standard output.
     pub(super) async fn print_table(
         &self,

@@ -102,6 +102,16 @@ impl Columns {
         }
     }
 
+    /// Returns true if a column has the details of Puppet runs.
+    pub(crate) fn have_run_detail(&self) -> bool {
+        let is_detail = |output: &Output| output.describes_last_run() && !output.is_run_result();
+        match self {
+            Self::LastRun => true,
+            Self::Chosen(outputs) => outputs.iter().any(is_detail),
+            Self::Described { .. } | Self::Identical { .. } => false,
+        }
+    }
+
     /// Returns the index of the column with the results of Puppet runs, if there is one.
     pub(super) fn result_column(&self) -> Option<usize> {
         match self {

@@ -53,8 +53,9 @@ impl ReqArgs {
             errors = self.fetch_logs(plan, asked, results, session).await;
             session.client.job = job;
         }
-        // The table marks these nodes itself, and a warning would make cron send mail.
-        if plan.view.conditions.is_empty() && !session.console.progress {
+        // A warning would make cron send mail, so it is left out if the table marks all these nodes.
+        let are_marked = plan.view.conditions.is_empty() && plan.view.marks_unconfirmed_runs();
+        if are_marked && !session.console.progress {
             return None;
         }
         let unconfirmed =

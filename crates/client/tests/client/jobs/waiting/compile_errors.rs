@@ -32,6 +32,17 @@ async fn table_of_last_runs_shows_a_compile_error_and_a_missing_log() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn missing_log_gets_a_warning_if_the_table_has_no_detail() {
+    for (columns, has_warning) in [("result", true), ("result,detail", false)] {
+        let site = mixed_site().await;
+
+        let ended = site.run_with_options(&format!("{SUMMARY} --group-by {columns}")).await;
+
+        assert_eq!(ended.err.contains("unconfirmed on b:"), has_warning, "{ended:#?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn selection_of_failed_runs_finds_a_compile_error_and_prints_no_log() {
     let site = mixed_site().await;
 
