@@ -83,6 +83,9 @@ impl PeerCa {
         let crls = bundle
             .update_crls(&text, &retired::installed_crls(folder, region.as_str())?, &known)
             .map_err(|error| invalid(format!("{} {error}", ca.display())))?;
+        if crls.given.is_empty() {
+            require_readable_crl(region, folder)?;
+        }
         if given.is_some() {
             note_crls(region, &crls.given, &ca, notes);
             note_crls(region, &crls.kept, &folder.file(&crl_name(region)), notes);
@@ -119,6 +122,19 @@ impl PeerCa {
         let crl = self.crl.iter().map(|crl| FileCopy::new(&crl_name(&self.region), crl, Role::Crl));
         crl.chain([FileCopy::new(&ca_name(&self.region), &self.certificates, Role::Ca)])
     }
+}
+
+/// Fails if a region's installed CRL is damaged, because the gateway would be configured without it.
+fn require_readable_crl(region: &RegionId, folder: &Folder) -> Result<(), Failure> {
+    let file = folder.file(&crl_name(region));
+    if file.exists() && Revocation::all_in(&folder::read(&file)?).is_empty() {
+        let reason = format!(
+            "the installed CRL {} is damaged: give this option with a file that has the CA and its CRL",
+            file.display()
+        );
+        return Err(wrong_file(region, &reason));
+    }
+    Ok(())
 }
 
 /// Returns a name that two different CAs have. The CRL of one would block the other's certificates.

@@ -67,6 +67,24 @@ async fn revocations_outlast_the_absence_of_their_ca() {
 }
 
 #[tokio::test]
+async fn damaged_crl_is_replaced_but_never_dropped() {
+    let machine = Machine::new("");
+    let us = exports();
+    machine.install(&machine.with_ca("us", &us.current)).await;
+
+    for damaged in [machine.installed("us-crl.pem") + "\0", String::new()] {
+        fs::write(machine.folder.file("us-crl.pem"), damaged).unwrap();
+
+        for options in [String::new(), machine.with_ca("us", &us.only_ca)] {
+            let error = machine.error(&options).await;
+            assert!(error.contains("us-crl.pem is damaged"), "{options}: {error}");
+        }
+        machine.install(&machine.with_ca("us", &us.current)).await;
+        assert_eq!(revoked(&machine, "us-crl.pem"), 1);
+    }
+}
+
+#[tokio::test]
 async fn renamed_region_keeps_its_revocations() {
     let machine = Machine::new("");
     let us = exports();
