@@ -10,11 +10,15 @@ use crate::error::one_line;
 use crate::request::RequestError;
 use crate::signer::SignError;
 
-const ADVICE: &str = "no further node is started, because the signing service has refused a request; if your token has expired, log in again before you continue";
+const ADVICE: &str = "no further node is started, because a request could not be signed; if your token has expired, log in again before you continue";
 
-/// Returns true if a signing service was reached, and has refused to sign.
+/// Returns true if a signing service has refused to sign, or if the caller's own token or key has become
+/// unusable, for example after a login as another user. Waiting cures neither.
 pub(super) fn is_refusal(error: &ExchangeError) -> bool {
-    matches!(error, ExchangeError::Request(RequestError::Sign(SignError::Refused { .. })))
+    matches!(
+        error,
+        ExchangeError::Request(RequestError::Sign(SignError::Refused { .. } | SignError::Key(_)))
+    )
 }
 
 impl Driver<'_> {

@@ -195,6 +195,27 @@ async fn refused_poll_ends_the_rollout_and_the_printed_option_finishes_it() {
 }
 
 #[tokio::test]
+async fn deleted_token_ends_the_rollout_like_a_refusal() {
+    let user = User::with_nodes().await;
+    user.log_in();
+    let rollout = tokio::time::timeout(Duration::from_secs(120), user.roll_out("--batch 1"));
+    let start = std::time::Instant::now();
+
+    let (ended, ()) = tokio::join!(rollout, async {
+        while runs(NODES) == [0, 0] {
+            assert!(start.elapsed() < Duration::from_secs(120), "no node is started");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        fs::remove_file(user.file("token")).unwrap();
+    });
+
+    let ended = ended.expect("the rollout stops waiting");
+    assert_eq!(runs(NODES), [1, 0]);
+    assert!(one_line(ended.result.as_ref().unwrap_err()).contains("cannot sign"), "{ended:?}");
+    assert!(ended.err.contains("  --except ") && !ended.err.contains("rebooting"), "{ended:?}");
+}
+
+#[tokio::test]
 async fn running_node_keeps_its_slot_after_a_refusal() {
     let user = User::with_nodes().await;
     let options = "--batch 1 --job deploy";
