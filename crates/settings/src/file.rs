@@ -112,11 +112,11 @@ impl Settings {
             if !(path.is_file() || path.is_symlink()) || is_same(&path, except) {
                 continue;
             }
-            if let Err(source) = owners.check(&path) {
-                return Err(ReadError { path, source });
-            }
-            if path.is_file() {
-                self.read(&path, "")?;
+            match owners.check(&path) {
+                Ok(true) => self.read(&path, "")?,
+                // A file that appears after the check may belong to any user.
+                Ok(false) => {}
+                Err(source) => return Err(ReadError { path, source }),
             }
         }
         Ok(())

@@ -30,7 +30,8 @@ impl TrustedOwners {
     }
 
     /// Fails unless these users own a file, and each symbolic link on the way from `path` to it.
-    pub(crate) fn check(self, path: &Path) -> io::Result<()> {
+    /// Returns true if `path` leads to a regular file.
+    pub(crate) fn check(self, path: &Path) -> io::Result<bool> {
         let mut current = path.to_owned();
         for _ in 0..=LINKS_MAX {
             let found = match current.symlink_metadata() {
@@ -43,11 +44,11 @@ impl TrustedOwners {
                 return Err(refusal(path, &current, found.uid()));
             }
             if !found.is_symlink() {
-                break;
+                return Ok(found.is_file());
             }
             current = current.with_file_name(current.read_link()?);
         }
-        Ok(())
+        Ok(false)
     }
 }
 
@@ -85,6 +86,19 @@ mod tests {
             assert_eq!(owners.contains(BOB), trusts_bob, "{user}, {sudo_uid:?}");
             assert!(owners.contains(ROOT));
         }
+    }
+
+    #[test]
+    fn missing_file_is_not_approved() {
+        let folder = tempfile::tempdir().unwrap();
+        let [link, target] = ["choria.conf", "real.conf"].map(|name| folder.path().join(name));
+        symlink(&target, &link).unwrap();
+        let owners = TrustedOwners::new(folder.path().metadata().unwrap().uid(), None);
+
+        assert!(!owners.check(&link).unwrap() && !owners.check(&target).unwrap());
+
+        std::fs::write(&target, "").unwrap();
+        assert!(owners.check(&link).unwrap() && owners.check(&target).unwrap());
     }
 
     #[test]
