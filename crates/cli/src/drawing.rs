@@ -14,6 +14,7 @@ pub use dot::dot;
 pub use mermaid::mermaid;
 pub use svg::svg;
 pub use text::{summary, tables};
+pub(crate) use topology::LOST;
 pub use topology::{Bundle, Gateway, Link, LinkState, Mark, Region, Topology};
 
 use std::f64::consts::TAU;

@@ -83,7 +83,10 @@ fn links(before: &Fabric, now: &Fabric) -> Vec<(Mark, String)> {
             // It is no recovery if only the links of a forgotten gateway have gone from the list.
             Some(then) => {
                 let is_changed = |link: &&Link| {
-                    !then.iter().any(|old| old.ends == link.ends && old.state == link.state)
+                    let old = then.iter().find(|old| old.ends == link.ends);
+                    old.is_none_or(|old| {
+                        old.state != link.state || old.is_unknown != link.is_unknown
+                    })
                 };
                 links.iter().any(is_changed) && describe_links(pair, then) != state
             }
@@ -104,6 +107,9 @@ fn describe_links([region, other]: [&RegionId; 2], all: &[&Link]) -> (Mark, Stri
         if region == other { format!("inside {region}") } else { format!("{region} – {other}") };
     match up {
         0 if held => (Mark::Warning, format!("{what}: links held down by an operator")),
+        0 if all.iter().all(|link| link.is_unknown) => {
+            (Mark::Warning, format!("{what}: links unknown, because both ends are lost"))
+        }
         0 => (Mark::Problem, format!("{what}: all links lost")),
         up if up == all.len() => (Mark::Good, format!("{what}: all links up")),
         up => (Mark::Warning, format!("{what}: {up} of {} links up", all.len())),

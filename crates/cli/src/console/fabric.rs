@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub(super) use self::links::Frames;
 use crate::{
-    drawing::{LinkState, Mark, Topology},
+    drawing::{LOST, LinkState, Mark, Topology},
     output::summary::Detail,
     resource::finding::{Finding, brief_findings, findings},
     source::{absence, view::View},
@@ -83,6 +83,10 @@ pub(super) struct Link {
     pub(super) ends: [GatewayId; 2],
     pub(super) regions: [RegionId; 2],
     pub(super) state: LinkState,
+    /// True if the link counts as down only because both ends are lost. It may still work, for
+    /// example if the console's own region is cut off.
+    #[serde(default)]
+    pub(super) is_unknown: bool,
     /// The smoothed round-trip time.
     pub(super) round_trip: Option<Duration>,
     /// The higher loss of the two directions in thousandths, if packets are lost.
@@ -127,13 +131,25 @@ impl Fabric {
                 gateways: gateways.collect(),
             }
         });
-        Self {
+        let mut fabric = Self {
             at: now.at(),
             regions: regions.collect(),
             links: links::links(&topology, now, before),
             alarms: alarms(now, |_| true),
             absent: first.map(|report| absence::lines(&report.core)).unwrap_or_default(),
             name: topology.fabric,
+        };
+        fabric.mark_unknown_links();
+        fabric
+    }
+
+    fn mark_unknown_links(&mut self) {
+        let gateways = self.regions.iter().flat_map(|region| &region.gateways);
+        let lost: BTreeSet<&GatewayId> =
+            gateways.filter(|gateway| gateway.state == LOST).map(|gateway| &gateway.name).collect();
+        for link in &mut self.links {
+            link.is_unknown =
+                link.state == LinkState::Down && link.ends.iter().all(|end| lost.contains(end));
         }
     }
 
@@ -173,6 +189,7 @@ impl Fabric {
         let down: Vec<Link> = down.collect();
         self.links.extend(down);
         self.links.sort_by(|link, other| link.ends.cmp(&other.ends));
+        self.mark_unknown_links();
     }
 
     /// Returns true if the pages count what is healthy, instead of listing it.

@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 /// The states in JSON of a lost gateway: without an advert, and with one.
 const UNHEARD: &str = "unheard";
 const OUT_OF_REACH: &str = "out of reach";
+/// The word for both of them in pictures and tables.
+pub(crate) const LOST: &str = "lost";
 
 /// A fabric at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -235,7 +237,7 @@ fn regions(members: &BTreeMap<&GatewayId, &MemberView>, first: Option<&Snapshot>
     let mut regions: BTreeMap<&RegionId, Vec<Gateway>> = BTreeMap::new();
     for (name, member) in members {
         let (mark, label) = state(member, first.is_some_and(|core| core.gateway == **name));
-        let state = if [UNHEARD, OUT_OF_REACH].contains(&label) { "lost" } else { label };
+        let state = if [UNHEARD, OUT_OF_REACH].contains(&label) { LOST } else { label };
         let mark = if lost.contains(&&member.region) { Mark::Problem } else { mark };
         let gateway = Gateway { name: (*name).clone(), mark, label, state };
         regions.entry(&member.region).or_default().push(gateway);

@@ -62,6 +62,25 @@ fn cut_between_other_regions_is_one_event_and_keeps_the_number_of_links() {
 }
 
 #[test]
+fn links_beyond_a_cut_are_unknown() {
+    let mut linked = report();
+    linked.core.orders.clear();
+    let mut cut = isolated("eu-1");
+    member(&mut cut, "eu-1").adjacencies.clear();
+    for member in &mut cut.core.gateways {
+        member.route = None;
+        member.adjacencies.remove(&id("eu-1"));
+    }
+
+    let before = next(&Fabric::default(), &linked, &[]);
+    let texts = texts(&before, &next(&before, &cut, &[]));
+
+    let has = |wanted: &str| texts.iter().any(|text| text == wanted);
+    assert!(has("inside us: links unknown, because both ends are lost"), "{texts:?}");
+    assert!(has("inside eu: all links lost"), "{texts:?}");
+}
+
+#[test]
 fn forgetting_a_dead_gateway_is_no_recovery_of_its_links() {
     let mut dead = report();
     member(&mut dead, "eu-1").adjacencies.remove(&id("us-2"));

@@ -51,6 +51,7 @@ pub(super) fn links(topology: &Topology, now: &View, before: &Frames) -> Vec<Lin
             ends: drawn.ends.clone(),
             regions: drawn.regions.clone(),
             state: drawn.state,
+            is_unknown: false,
             round_trip: views().filter_map(|(view, _)| view.rtt).min().filter(|_| is_up),
             loss_permille: views()
                 .filter_map(|(view, _)| view.line.loss_permille)

@@ -106,6 +106,7 @@ pub(super) struct Sum {
     up: usize,
     known: usize,
     held: bool,
+    is_unknown: bool,
     round_trip: Option<Duration>,
     loss_permille: Option<u32>,
     rate: f64,
@@ -125,6 +126,7 @@ pub(super) fn line(links: &[&Link]) -> Sum {
         up,
         known: links.len(),
         held,
+        is_unknown: !links.is_empty() && links.iter().all(|link| link.is_unknown),
         round_trip: links.iter().filter_map(|link| link.round_trip).min(),
         loss_permille: links.iter().filter_map(|link| link.loss_permille).max(),
         rate: links.iter().filter_map(|link| link.rate).sum(),
@@ -135,6 +137,7 @@ impl Sum {
     fn state(&self) -> &'static str {
         match self.up {
             0 if self.held => "held down",
+            0 if self.is_unknown => "unknown",
             0 => "down",
             _ => "up",
         }
@@ -154,6 +157,9 @@ impl Sum {
     }
 
     pub(super) fn words(&self, lost: Option<&str>) -> String {
+        if self.is_unknown {
+            return self.state().to_owned();
+        }
         let count = format!("{} of {} links up", self.up, self.known);
         let Some(round_trip) = self.round_trip.filter(|_| self.up > 0) else { return count };
         let (round_trip, rate) = (human::round_trip(round_trip), rate(self.rate));

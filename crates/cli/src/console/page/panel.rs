@@ -241,7 +241,8 @@ fn list(links: &[&Link]) -> Markup {
             @for link in links {
                 @let [gateway, other] = &link.ends;
                 li { (mark(link.state.mark())) div {
-                    b { (gateway) " – " (other) } " " (link.state.label())
+                    b { (gateway) " – " (other) } " "
+                    @if link.is_unknown { "unknown" } @else { (link.state.label()) }
                     @if let Some(round_trip) = link.round_trip { ", " (human::round_trip(round_trip)) }
                     @if let Some(loss) = link.loss_permille { ", " (human::permille(loss)) " packet loss" }
                     @if let Some(frames) = link.rate { ", " (rate(frames)) }
@@ -262,6 +263,7 @@ mod tests {
             ends: ["eu-1", "us-1"].map(|name| name.parse().unwrap()),
             regions: ["eu", "us"].map(|name| name.parse().unwrap()),
             state: crate::drawing::LinkState::Up,
+            is_unknown: false,
             round_trip: Some(std::time::Duration::from_millis(80)),
             loss_permille: Some(100),
             rate: None,
