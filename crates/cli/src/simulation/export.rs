@@ -114,3 +114,36 @@ fn reachable(fabric: &KnownFabric<'_>) -> Option<ExpectSpec> {
 fn unspanned<T>(value: T) -> Spanned<T> {
     Spanned::new(0..0, value)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use antiphon_admin::Report;
+
+    use super::*;
+    use crate::source::view::Scope;
+
+    #[test]
+    fn link_between_two_lost_regions_is_unknown() {
+        let mut report: Report =
+            serde_json::from_slice(include_bytes!("../../tests/golden/report.json")).unwrap();
+        report.core.links.clear();
+        for member in &mut report.core.gateways {
+            member.route = None;
+            member.adjacencies.clear();
+        }
+        let view = View {
+            asked: report.core.gateway.clone(),
+            reports: vec![Arc::new(report)],
+            silent: Vec::new(),
+            scope: Scope::All,
+            held: BTreeMap::new(),
+        };
+
+        let text = export(&view).text;
+
+        assert!(text.contains("# sa and us were both out of reach"), "{text}");
+        assert!(text.contains("# eu and us had no working link"), "{text}");
+    }
+}

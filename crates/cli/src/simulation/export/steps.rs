@@ -44,6 +44,13 @@ fn between_regions(
     }
     let (comment, step) = partition(region.to_string(), other.to_string());
     if layout.dials(region, other) || layout.dials(other, region) {
+        let mut gateways = fabric.gateways(region).chain(fabric.gateways(other));
+        if gateways.any(|member| fabric.is_alive(&member.gateway)) {
+            return Some((comment, step));
+        }
+        let comment = format!(
+            "{region} and {other} were both out of reach, so their link is unknown. If they have one, delete this step."
+        );
         return Some((comment, step));
     }
     let has_site = fabric.sites.contains(region) || fabric.sites.contains(other);
