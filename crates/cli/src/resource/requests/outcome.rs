@@ -290,10 +290,12 @@ impl Outcome {
             else {
                 continue;
             };
-            if sent.pending == sent.all && sent.pending > 0 && merged.age >= LATE {
+            if sent.pending == sent.all && sent.pending > 0 {
                 outcome.is_reached = false;
-                let kind = ProblemKind::Late;
-                outcome.problems.push(Problem { kind, count: sent.pending, reason: None });
+                if merged.age >= LATE {
+                    let kind = ProblemKind::Late;
+                    outcome.problems.push(Problem { kind, count: sent.pending, reason: None });
+                }
             } else if !outcome.is_reached && is_named(&merged.request) {
                 let losses =
                     outcome.problems.iter_mut().filter(|it| it.reason.is_some_and(is_loss));

@@ -111,6 +111,17 @@ fn request_that_still_waits_for_a_route_has_not_reached_its_region() {
 }
 
 #[test]
+fn request_that_was_just_sent_has_not_reached_its_region_and_is_not_late() {
+    let mut answer = answer(|request| request.sent = vec![sent("us", 20, 0, None)]);
+    answer.content.requests[0].first = answer.at;
+
+    let outcome = Outcome::of(&requests::merge(&[answer], 1)[0]);
+
+    assert_eq!(reached(&outcome), ["eu"]);
+    assert_eq!(outcome.problems(), [""; 0]);
+}
+
+#[test]
 fn missing_records_are_named_while_a_gateway_is_stopped_and_after_its_restart() {
     let own = answer(|request| request.siblings = vec!["eu-2".parse().unwrap()]);
     let sibling = |uptime| {
