@@ -60,7 +60,7 @@ impl Mask {
             return masked;
         }
         // A program may have coloured a part of a secret, which would be whole again without the colours.
-        let plain = antiphon_text::printable::without_colours(&masked);
+        let plain = without_control_sequences(&masked);
         Some(mask(&plain)).filter(|again| *again != plain).unwrap_or(masked)
     }
 
@@ -126,6 +126,18 @@ fn add_forms(text: &str, forms: &mut Vec<String>) {
     }
 }
 
+/// Removes every sequence that begins with `ESC [`. Removing only colours, as for display, is not enough,
+/// because a secret is also readable around a sequence that clears a line or moves the cursor.
+fn without_control_sequences(text: &str) -> String {
+    let mut parts = text.split("\u{1b}[");
+    let first = parts.next().unwrap_or_default();
+    let rests = parts.map(|part| {
+        let rest = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';' || c == ':');
+        rest.strip_prefix(|c: char| c.is_ascii_alphabetic()).unwrap_or(rest)
+    });
+    [first].into_iter().chain(rests).collect()
+}
+
 fn unquoted(text: &str) -> String {
     let inner = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
     inner.unwrap_or(text).to_owned()
@@ -182,6 +194,14 @@ mod tests {
 
     fn mask(secret: Value) -> Mask {
         Mask::of([&secret])
+    }
+
+    #[test]
+    fn secret_is_masked_around_any_control_sequence() {
+        for sequence in ["31m", "m\u{1b}[K", "0m\u{1b}[0K", "K", "1C"] {
+            let text = format!("is hun\u{1b}[{sequence}ter2?");
+            assert_eq!(mask(json!("hunter2")).text(&text), format!("is {MASK}?"), "{text:?}");
+        }
     }
 
     #[test]
