@@ -15,9 +15,11 @@ const FLAGS: [char; 3] = ['v', 'n', 'r'];
 pub(crate) fn result_for(error: &Error, typed: &[OsString]) -> Option<String> {
     let words: Vec<_> = typed.iter().skip(1).map(|word| word.to_string_lossy()).collect();
     let words: Vec<&str> = words.iter().map(|word| &**word).collect();
-    // A mistyped command may have been any of them.
-    let may_select =
-        SELECTING.contains(words.first()?) || error.kind() == ErrorKind::InvalidSubcommand;
+    let first = words.first()?;
+    // A mistyped command may have been any of them, and so may one that follows a misplaced option.
+    let may_select = SELECTING.contains(first)
+        || first.starts_with('-')
+        || error.kind() == ErrorKind::InvalidSubcommand;
     if !error.use_stderr() || !may_select || !asks_for_json(&words) {
         return None;
     }

@@ -105,6 +105,8 @@ fn failed_command_stops_the_script_that_reads_its_result() {
         ("req puppet status --jbo x -j", "unexpected argument '--jbo'"),
         ("req puppet -o json", "the action is missing"),
         ("rek puppet status -j", "unrecognized subcommand"),
+        ("--config client.conf req puppet status -j", "--config"),
+        ("-j find", "-j"),
         ("find -F os --json", "os"),
         ("ping --config absent.conf -j", "absent.conf"),
         ("facts -j", "<FACT>"),
