@@ -122,6 +122,16 @@ fn failed_command_stops_the_script_that_reads_its_result() {
 }
 
 #[test]
+fn failed_command_that_has_exited_stops_an_action_with_its_own_nodes() {
+    let playbook = "{playbook: 1, name: p, nodes: {all: {}}, steps: [{name: s, on: all, action: puppet.enable}]}";
+    let failing = format!("echo '{playbook}' > p.yaml; \"$A\" find --jbo -j > result 2>/dev/null");
+    for next in ["req puppet disable --dm mc", "playbook run p.yaml"] {
+        let script = format!("{failing}; \"$A\" {next} < result");
+        assert_stops(&script, "is the output of a command that has failed");
+    }
+}
+
+#[test]
 fn failed_command_prints_no_result_unless_it_owes_one() {
     for failing in
         ["req puppet statsu", "req a b --jbo", "jobs show none -j", "status --jbo -o json"]

@@ -140,6 +140,9 @@ pub enum CommandError {
         "the earlier command in the pipe printed no JSON: add -j to it, or --nodes - here if it prints names"
     )]
     TextOnInput,
+    /// The result of a failed command is piped into a command that finds its nodes in another way.
+    #[error("standard input is the output of a command that has failed")]
+    FailureOnInput,
     /// A client is piped into a command that finds its nodes in another way.
     #[error("{selector} selects the nodes, so those in the pipe would be ignored")]
     UnusedInput {
@@ -219,6 +222,7 @@ impl CommandError {
             | Self::EmptyCondition { .. }
             | Self::SelectionForService { .. }
             | Self::TextOnInput
+            | Self::FailureOnInput
             | Self::UnusedInput { .. }
             | Self::Limit(_)
             | Self::Method { .. }

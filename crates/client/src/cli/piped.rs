@@ -20,6 +20,7 @@ use rustix::io::{Errno, pread, read};
 use serde::de::IgnoredAny;
 use tokio::time::{Instant, sleep};
 
+use super::failed_result::is_failed_result;
 use super::job::FROM_JOB;
 use super::{CommandError, DiscoveryArgs};
 use crate::console::Console;
@@ -134,11 +135,15 @@ pub(super) fn refuse_list(
     selector: &'static str,
     environment: &Environment,
 ) -> Result<(), CommandError> {
-    if environment.has_own_input()
-        && Origin::of_input() == Origin::Redirected
-        && upstream::client_output().is_some()
-    {
+    if !environment.has_own_input() {
+        return Ok(());
+    }
+    if Origin::of_input() == Origin::Redirected && upstream::client_output().is_some() {
         return Err(CommandError::UnusedInput { selector });
+    }
+    // A mistyped command often exits before this one looks for it, but its result is then in the pipe.
+    if matches!(see(io::stdin().as_fd()), Ok(Seen::Text(input)) if is_failed_result(&input)) {
+        return Err(CommandError::FailureOnInput);
     }
     Ok(())
 }
