@@ -52,7 +52,7 @@ pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
         Command::Policy(command) => block_on(policy::run(command)),
         Command::Ping(args) => ask(Ask::Ping(args)),
         Command::Find(args) => ask(Ask::Find(args)),
-        Command::Req(args) => ask(Ask::Req(args)),
+        Command::Req(args) => ask(Ask::Req(Box::new(args))),
         Command::Facts(args) => ask(Ask::Facts(args)),
         Command::Playbook(command) => ask(Ask::Playbook(command)),
         Command::Tasks(command) => ask(Ask::Tasks(command)),

@@ -33,7 +33,7 @@ pub enum Ask {
     /// A search for nodes.
     Find(FindArgs),
     /// A request to an agent.
-    Req(ReqArgs),
+    Req(Box<ReqArgs>),
     /// A summary of the values of a fact.
     Facts(FactsArgs),
     /// A playbook command.

@@ -122,11 +122,6 @@ pub enum CommandError {
         /// The option that is missing.
         missing: &'static str,
     },
-    /// An expression was combined with a list of nodes. No command returns this error, because this
-    /// combination is allowed.
-    #[doc(hidden)]
-    #[error("-S needs broadcast discovery and cannot be combined with a list of nodes")]
-    CompoundList,
     /// Standard input contains host names, but no option defines their purpose.
     #[error(
         "standard input contains host names: add --nodes - to target only these, or < /dev/null to target all nodes"
@@ -228,7 +223,6 @@ impl CommandError {
             | Self::Method { .. }
             | Self::Option { .. }
             | Self::Needs { .. }
-            | Self::CompoundList
             | Self::NamesOnInput
             | Self::UnknownInput
             | Self::Read { .. }

@@ -125,7 +125,7 @@ impl Write for Written {
 pub(crate) enum Command {
     Ping(PingArgs),
     Find(FindArgs),
-    Req(ReqArgs),
+    Req(Box<ReqArgs>),
     Facts(FactsArgs),
     Jobs(JobsArgs),
     #[command(subcommand)]
