@@ -44,10 +44,10 @@ async fn plain_request_notes_at_a_terminal_that_it_stays_local() {
     };
     for line in ["find", "ping", JOB] {
         us.set(Us::Unasked(Unasked::NotExportedHere));
-        assert_ends(&at_terminal(line).await, 0, NOTE);
+        assert_ends(&Box::pin(at_terminal(line)).await, 0, NOTE);
         let piped = site.run(line, &[]).await;
         us.set(Us::Unasked(Unasked::NotExported));
-        let only_here = at_terminal(line).await;
+        let only_here = Box::pin(at_terminal(line)).await;
         for ended in [piped, only_here] {
             assert!(ended.code() == 0 && !ended.err.contains("does not include"), "{ended:?}");
         }

@@ -243,9 +243,9 @@ async fn pipe_passes_on_the_nodes_that_are_done_unless_others_are_selected() {
         (result, site.run(&format!("find --nodes {file}"), &[]).await.out)
     };
 
-    let (all, done) = passed_on("").await;
-    let (_, failed) = passed_on("--show-if result=failed").await;
-    let (_, without_changes) = passed_on("--show-if changed_resources<2").await;
+    let (all, done) = Box::pin(passed_on("")).await;
+    let (_, failed) = Box::pin(passed_on("--show-if result=failed")).await;
+    let (_, without_changes) = Box::pin(passed_on("--show-if changed_resources<2")).await;
 
     let replies = all.json()["replies"].as_array().unwrap().clone();
     let results: Vec<_> = replies.iter().map(|reply| reply["data"]["result"].clone()).collect();
