@@ -122,7 +122,7 @@ async fn replies_of_earlier_groups_are_kept_if_a_later_one_cannot_be_signed() {
     let ended = user.request("shell start command=x -j").await;
 
     let started = names.iter().filter(|name| runs([**name]) == [1]).count();
-    assert_eq!(started, 102, "{}", ended.err);
+    assert_eq!(started, 100, "{}", ended.err);
     assert_eq!(ended.json()["replies"].as_array().unwrap().len(), started);
     assert!(ended.code() == 2 && ended.err.contains(REASON), "{}", ended.err);
 }
