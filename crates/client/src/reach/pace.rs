@@ -65,7 +65,7 @@ impl Pace {
 
     /// Handles the end of a probe, to which nodes have replied at these times.
     pub(super) fn on_probe(&mut self, replies: &[Instant], now: Instant) {
-        let Self::Held { since, refused_at, .. } = *self else { return };
+        let Self::Held { since, refused_at, probe_at } = *self else { return };
         *self = match replies.last() {
             Some(last) => {
                 let fill_time = last.saturating_duration_since(refused_at);
@@ -73,7 +73,8 @@ impl Pace {
                 Self::Measured { since: *last, interval, fill_time, empty_at: *last }
             }
             None if now >= since + HOLD_MAX => Self::Closed,
-            None => Self::Held { since, refused_at, probe_at: now + HOLD },
+            // The bucket was still empty. Counting from the first refusal would measure a small part of its rate.
+            None => Self::Held { since, refused_at: probe_at, probe_at: now + HOLD },
         };
     }
 
@@ -113,6 +114,19 @@ mod tests {
         pace.on_refusal(at(50), at(600));
 
         assert_eq!([600, 700, 705, 9000].map(|now| taken(&mut pace, at(now))), [0, 10, 0, 60]);
+    }
+
+    #[test]
+    fn time_in_which_no_probe_has_passed_does_not_lower_the_pace() {
+        let start = Instant::now();
+        let at = |millis| start + Duration::from_millis(millis);
+        let mut pace = Pace::default();
+        pace.on_refusal(at(0), at(0));
+        (1..=20).for_each(|probe| pace.on_probe(&[], at(probe * 2500)));
+
+        pace.on_probe(&[at(50_500); 50], at(50_500));
+
+        assert_eq!(taken(&mut pace, at(51_500)), 20);
     }
 
     #[test]
