@@ -43,6 +43,8 @@ const SPECIAL_ACTIONS: &[(&str, &str, ActionRules)] = &[
         ActionRules {
             failure: Some(COMMAND_FAILURE),
             answer_output: Some("exitcode"),
+            // Choria's agent sends this instead of output that is not UTF-8.
+            lost_result_message: Some("Cannot decode output"),
             followed: Some(FollowedKind::ShellRun),
             script_input: Some("command"),
             reply_time: ReplyTime::AfterTimeoutInput,
@@ -67,6 +69,7 @@ const SPECIAL_ACTIONS: &[(&str, &str, ActionRules)] = &[
 pub(crate) const ORDINARY: ActionRules = ActionRules {
     failure: None,
     answer_output: None,
+    lost_result_message: None,
     followed: None,
     may_start_daemon: false,
     script_input: None,
@@ -89,6 +92,8 @@ pub struct ActionRules {
     /// The output that has the answer if the action is used as a question. A user's own condition on it
     /// replaces [`Self::failure`].
     pub answer_output: Option<&'static str>,
+    /// The beginning of the error with which a node replies if it has run the action, but cannot report the result.
+    lost_result_message: Option<&'static str>,
     /// The kind of work that `--wait` and `follow` can follow to its end.
     pub followed: Option<FollowedKind>,
     /// True if the work may be meant never to end.
@@ -157,6 +162,11 @@ impl ActionRules {
     /// Returns the reason why a node has failed, although its reply has status 0.
     pub fn failure(&self, outputs: &Data) -> Option<String> {
         (self.failure?.find)(outputs)
+    }
+
+    /// Returns true if a node that replies with this error has run the action, and may have succeeded.
+    pub fn is_lost_result(&self, error: &str) -> bool {
+        self.lost_result_message.is_some_and(|message| error.starts_with(message))
     }
 
     /// Returns true if the outputs of a reply can show a failure.

@@ -5,6 +5,7 @@ mod rate;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use antiphon_playbook::ActionRules;
 use antiphon_wire::{Agent, Filter, Identity};
 use serde_json::json;
 use tokio::time::Instant;
@@ -278,7 +279,11 @@ impl<'a, 'c> Run<'a, 'c> {
         } else if reply.status.is_ok() {
             State::Done.into()
         } else {
-            NodeResult { state: State::Failed, message: reply.reason().to_owned() }
+            // A retry of the failed nodes must not repeat a command that may have succeeded.
+            let rules = ActionRules::of(&self.results.agent, &self.results.action);
+            let state =
+                if rules.is_lost_result(reply.reason()) { State::Silent } else { State::Failed };
+            NodeResult { state, message: reply.reason().to_owned() }
         };
         self.exchange.note_reply(&reply.sender, result);
         self.results.count(&reply);

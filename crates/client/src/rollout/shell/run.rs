@@ -13,8 +13,6 @@ use crate::rollout::work::{FollowedWork, StartOutcome};
 
 /// The longest time that a command can take on Choria's nodes, which drop a reply after 180 s.
 const TIME_MAX: Duration = Duration::from_secs(170);
-/// The beginning of the status message with which Choria replies instead of invalid UTF-8.
-const UNDECODABLE: &str = "Cannot decode output";
 
 /// The work that `shell run` does.
 #[derive(Debug)]
@@ -33,8 +31,7 @@ impl FollowedWork for ShellRun {
         let outputs = reply.data.clone();
         if !reply.status.is_ok() {
             let reason = without_node(reply.reason(), &reply.sender);
-            // The command has run, and has printed something that is not UTF-8.
-            let kind = if reason.starts_with(UNDECODABLE) {
+            let kind = if self.rules().is_lost_result(reply.reason()) {
                 ResultKind::Unknown
             } else {
                 ResultKind::Failed

@@ -128,6 +128,36 @@ async fn each_request_gives_a_reply_the_same_verdict() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn undecodable_output_is_an_unknown_result_that_only_a_retry_of_silent_nodes_repeats() {
+    fn undecodable(identity: &str, body: &Value) -> Vec<String> {
+        let replies = scripted(identity, body);
+        if body["agent"] != "shell" {
+            return replies;
+        }
+        let error = "Cannot decode output from Shim for Ruby action shell#run: EOF";
+        vec![json!({"action": "run", "statuscode": 1, "statusmsg": error, "data": {}}).to_string()]
+    }
+    for way in ["", "--batch 1", "--wait"] {
+        let site = Site::replying(json!({"exitcode": 0, "success": true})).await;
+        site.start(&[("c", undecodable)]).await;
+        site.lists.set(&["a", "b", "c"], antiphon_reach::Absence::Silent);
+        let line = format!("req shell run command=x --job x {way}");
+
+        let ended = site.run_with_options(&line).await;
+
+        assert_eq!(ended.code(), 2, "{way}: {ended:#?}");
+        assert_eq!(site.nodes_of("x").await["silent"], json!(["c"]), "{way}: {ended:#?}");
+        let shown = site.jobs("show x").await;
+        assert!(shown.out.contains("Cannot decode output"), "{way}: {shown:#?}");
+        for (retry, expected) in [("retry x", [1, 1, 1]), ("retry x --silent", [1, 1, 2])] {
+            site.jobs(retry).await;
+            let again = site.run_with_options(&line).await;
+            assert_eq!(runs(["a", "b", "c"]), expected, "{way}, {retry}: {again:#?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn pipe_passes_on_only_the_nodes_that_have_succeeded() {
     for case in cases() {
         for (format, file) in [("-j", "result.json"), ("-o yaml", "result.yaml")] {
