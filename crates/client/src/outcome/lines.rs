@@ -350,14 +350,26 @@ pub(super) fn file_to_offer<'a>(
     job.path().filter(|_| is_wanted && job.progress().excludes_any())
 }
 
-/// Returns the option that finishes a job without a name.
+/// Returns the option with which the original command continues the job in a file.
+pub(super) fn rerun_option(job: &Job, file: &Path) -> Option<String> {
+    let has_limit = job.definition().is_some_and(|stored| stored.selection.limit.is_some());
+    // With `--except`, the limit would choose further nodes.
+    if has_limit && job.kind() == JobKind::Unnamed {
+        return Some(format!("--job {}", name_of_stored(file)?));
+    }
+    Some(format!("--except {}", quoted(&file.to_string_lossy())))
+}
+
+/// Returns the lines that offer to finish a job without a name.
 fn offer(run: &JobRun<'_>, ending: &Ending<'_>) -> Vec<String> {
     let job = run.job;
     // The option alone would not continue such a job.
     if majority::has_stopped(job) {
         return retries_before_rerun(job, ending);
     }
-    let Some(path) = file_to_offer(run, ending) else { return Vec::new() };
+    let Some(option) = file_to_offer(run, ending).and_then(|file| rerun_option(job, file)) else {
+        return Vec::new();
+    };
     let purpose = if has_results_to_fetch(job.progress()) {
         "To ask for the missing results and reach any remaining nodes, without repeating a run"
     } else {
@@ -365,7 +377,7 @@ fn offer(run: &JobRun<'_>, ending: &Ending<'_>) -> Vec<String> {
     };
     let mut lines = retries_before_rerun(job, ending);
     lines.push(format!("{purpose}, rerun the original command with:"));
-    lines.push(format!("  --except {}", quoted(&path.to_string_lossy())));
+    lines.push(format!("  {option}"));
     lines
 }
 

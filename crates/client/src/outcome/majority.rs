@@ -2,7 +2,8 @@
 
 use antiphon_output::{human, quoted};
 
-use crate::job::{Job, JobKind, name_of_stored};
+use super::lines::rerun_option;
+use crate::job::{Job, JobKind};
 
 /// Returns true if that has kept the job from some of its nodes.
 pub(super) fn has_stopped(job: &Job) -> bool {
@@ -44,12 +45,9 @@ pub(super) fn continuation(job: &Job) -> Vec<String> {
 /// Returns the options that the original command lacks, or `None` if the job has no file.
 fn options_to_continue(job: &Job) -> Option<String> {
     let path = job.path()?;
-    let has_limit = job.definition().is_some_and(|stored| stored.selection.limit.is_some());
     let job_option = match job.kind() {
         JobKind::Named { .. } | JobKind::Continued => String::new(),
-        // With `--except`, the limit would choose further nodes.
-        JobKind::Unnamed if has_limit => format!("--job {} ", name_of_stored(path)?),
-        JobKind::Unnamed => format!("--except {} ", quoted(&path.to_string_lossy())),
+        JobKind::Unnamed => format!("{} ", rerun_option(job, path)?),
     };
     Some(format!("{job_option}--stop-at 100%"))
 }

@@ -19,7 +19,7 @@ use crate::cli::session::Session;
 use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
 use crate::client::Client;
 use crate::discovery::{Source, Wanted};
-use crate::job::{Access, Acting, Job, JobSettings, MajorityRule, State, StopRule, Work};
+use crate::job::{Access, Acting, Job, JobKind, JobSettings, MajorityRule, State, StopRule, Work};
 use crate::limit::{Limit, Pick};
 use crate::outcome::{Offer, Run};
 use crate::regions::ReplyOrigin;
@@ -178,7 +178,9 @@ impl JobRunPlan<'_> {
             let has_gap = has_gap || !chosen.absent.is_empty() || job.has_pending_nodes();
             // After an error, even nodes that have all been started may lack their results.
             let has_failed = result.as_ref().is_err_and(|error| !error.is_quiet());
-            when_to_offer_resume_option(limit, has_gap || has_failed)
+            // Only a new job can be continued within its limit, by its name.
+            let is_cut_short = has_failed && job.kind() == JobKind::Unnamed;
+            when_to_offer_resume_option(limit.filter(|_| !is_cut_short), has_gap || has_failed)
         };
         let run = Run { offer, is_playbook: false };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)

@@ -1,7 +1,5 @@
 //! Chooses the one step that a command advises at a terminal. `antiphon jobs show` has the others.
 
-use antiphon_output::quoted;
-
 use super::rows;
 use crate::job::{Job, Progress, State, name_of_stored};
 use crate::outcome::lines::{self, CHECK_MISSED_NODES};
@@ -72,7 +70,7 @@ fn for_unnamed_job(run: &JobRun<'_>, ending: &Ending<'_>) -> Option<Vec<String>>
     });
     let can_retry = retry.is_some() && run.run.offer != Offer::Never && !run.run.is_playbook;
     let file = lines::file_to_offer(run, ending).or(run.job.path().filter(|_| can_retry))?;
-    let option = format!("--except {}", quoted(&file.to_string_lossy()));
+    let option = lines::rerun_option(run.job, file)?;
     Some(match retry {
         Some(retry) => {
             let rerun =

@@ -195,6 +195,22 @@ async fn refused_poll_ends_the_rollout_and_the_printed_option_finishes_it() {
 }
 
 #[tokio::test]
+async fn printed_option_finishes_a_refused_rollout_within_its_limit() {
+    for (options, expected) in [("--limit 1", [1, 0]), ("--limit 2 --batch 1", [1, 1])] {
+        let user = User::with_nodes().await;
+        let refused = user.roll_out(options).await;
+        assert_eq!((refused.code(), runs(NODES)), (2, [1, 0]), "{refused:?}");
+        user.log_in();
+        end_all_work();
+
+        let option = refused.err.lines().find(|line| line.starts_with("  --job "));
+        let finished = user.roll_out(&format!("{options} {}", option.expect(&refused.err))).await;
+
+        assert_eq!((finished.code(), runs(NODES)), (0, expected), "{finished:?}");
+    }
+}
+
+#[tokio::test]
 async fn deleted_token_ends_the_rollout_like_a_refusal() {
     let user = User::with_nodes().await;
     user.log_in();
