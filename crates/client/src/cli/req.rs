@@ -96,7 +96,9 @@ pub struct ReqArgs {
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     run_timeout: Option<Duration>,
     /// Show only the successful replies that match OUTPUT=VALUE, or another of the operators == != =~ <
-    /// <= > >=; all conditions must hold. This does not select nodes: all of them still run the action
+    /// <= > >=; all conditions must hold. This does not select nodes: all of them still run the action.
+    /// With a condition on the exitcode of shell run, other exit codes are not failures, unless you also pass
+    /// --job, --stop-at or --wait
     #[arg(long, value_name = "CONDITION", conflicts_with = "reply_to")]
     show_if: Vec<String>,
     #[command(flatten)]
