@@ -9,7 +9,8 @@ use antiphon_output::{human, quoted};
 use antiphon_wire::Identity;
 
 use super::steps::{
-    Detail, has_results_to_fetch, hold_of, retry_silent_step, retry_step, steps, undos,
+    Detail, has_results_to_fetch, hold_of, rerun_option, retry_silent_step, retry_step, steps,
+    undos,
 };
 use super::{Ending, JobRun, JobUse, Leftovers, Offer, majority, offline};
 use crate::job::{Job, JobKind, Scope, State, format_rfc3339, name_of_stored};
@@ -348,16 +349,6 @@ pub(super) fn file_to_offer<'a>(
     };
     // If no node was asked, the same command finishes the job without any option.
     job.path().filter(|_| is_wanted && job.progress().excludes_any())
-}
-
-/// Returns the option with which the original command continues the job in a file.
-pub(super) fn rerun_option(job: &Job, file: &Path) -> Option<String> {
-    let has_limit = job.definition().is_some_and(|stored| stored.selection.limit.is_some());
-    // With `--except`, the limit would choose further nodes.
-    if has_limit && job.kind() == JobKind::Unnamed {
-        return Some(format!("--job {}", name_of_stored(file)?));
-    }
-    Some(format!("--except {}", quoted(&file.to_string_lossy())))
 }
 
 /// Returns the lines that offer to finish a job without a name.

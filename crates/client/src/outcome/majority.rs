@@ -2,7 +2,7 @@
 
 use antiphon_output::{human, quoted};
 
-use super::lines::rerun_option;
+use super::steps::rerun_option;
 use crate::job::{Job, JobKind};
 
 /// Returns true if that has kept the job from some of its nodes.

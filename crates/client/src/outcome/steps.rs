@@ -3,11 +3,13 @@
 //! A step that makes a node repeat an action, or leaves a node out, says so. `antiphon jobs show` prints
 //! these lines on standard output, where scripts may read them.
 
+use std::path::Path;
+
 use antiphon_output::quoted;
 use antiphon_playbook::HERE;
 use antiphon_wire::Identity;
 
-use crate::job::{Gap, Job, Progress, Scope, State};
+use crate::job::{Gap, Job, JobKind, Progress, Scope, State, name_of_stored};
 use crate::text::some_nodes;
 
 /// The maximum number of regions that get a step of their own, because a hub may have a thousand sites.
@@ -260,6 +262,16 @@ fn for_regions(name: &str, progress: &Progress, detail: Detail) -> Vec<String> {
 /// Returns true if the job has started Puppet runs whose results a later run can fetch.
 pub(super) fn has_results_to_fetch(progress: &Progress) -> bool {
     progress.followable(State::Running) + progress.followable(State::Silent) > 0
+}
+
+/// Returns the option with which the original command continues the job in a file.
+pub(super) fn rerun_option(job: &Job, file: &Path) -> Option<String> {
+    let has_limit = job.definition().is_some_and(|stored| stored.selection.limit.is_some());
+    // With `--except`, the limit would choose further nodes.
+    if has_limit && job.kind() == JobKind::Unnamed {
+        return Some(format!("--job {}", name_of_stored(file)?));
+    }
+    Some(format!("--except {}", quoted(&file.to_string_lossy())))
 }
 
 /// Returns true if a later run may get further without a person's help.

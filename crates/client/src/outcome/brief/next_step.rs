@@ -4,7 +4,8 @@ use super::rows;
 use crate::job::{Job, Progress, State, name_of_stored};
 use crate::outcome::lines::{self, CHECK_MISSED_NODES};
 use crate::outcome::steps::{
-    Detail, end_of_hold, has_results_to_fetch, retry_silent_step, retry_step, steps, undos,
+    Detail, end_of_hold, has_results_to_fetch, rerun_option, retry_silent_step, retry_step, steps,
+    undos,
 };
 use crate::outcome::{Ending, JobRun, JobUse, Offer, Verdict, majority, offline};
 
@@ -70,7 +71,7 @@ fn for_unnamed_job(run: &JobRun<'_>, ending: &Ending<'_>) -> Option<Vec<String>>
     });
     let can_retry = retry.is_some() && run.run.offer != Offer::Never && !run.run.is_playbook;
     let file = lines::file_to_offer(run, ending).or(run.job.path().filter(|_| can_retry))?;
-    let option = lines::rerun_option(run.job, file)?;
+    let option = rerun_option(run.job, file)?;
     Some(match retry {
         Some(retry) => {
             let rerun =
