@@ -17,6 +17,8 @@ const INTERPRETERS: [&str; 12] =
     ["sh", "ash", "bash", "csh", "dash", "fish", "ksh", "mksh", "tcsh", "zsh", "python", "python3"];
 /// The programs that pass the value of `-c` to a shell, wherever that option is among their operands.
 const SHELL_STARTERS: [&str; 3] = ["su", "runuser", "flock"];
+/// The clients that send an action to nodes, with its inputs as `name=value`.
+const CLIENTS: [&str; 3] = ["antiphon", "choria", "mco"];
 
 impl Request {
     /// Returns the name of a placeholder with text from nodes, if the request has one in a script.
@@ -83,6 +85,9 @@ fn scripts(program: &[String]) -> Vec<&String> {
         } else if name == "ssh" {
             // It joins its arguments, and passes them to the shell of the other host.
             scripts.extend(arguments);
+        } else if CLIENTS.contains(&name) {
+            let from_agent = arguments.iter().skip_while(|word| *word != "shell");
+            scripts.extend(from_agent.filter(|word| is_script_input(word)));
         }
         rest = arguments;
     }
@@ -104,6 +109,11 @@ fn script_operand(arguments: &[String]) -> Option<&String> {
         }
     }
     None
+}
+
+/// Returns true if the argument of a client sets the input that the shell agent executes.
+fn is_script_input(word: &str) -> bool {
+    word.split_once('=').is_some_and(|(input, _)| ActionRules::of("shell", "run").is_script(input))
 }
 
 /// Returns true for `-c`, also in a group such as `-ec`, and for its long form.

@@ -24,6 +24,8 @@ fn text_from_nodes_is_refused_in_a_script() {
         r#"command: [sudo, -u, ops, env, dash, -ec, --, "echo ${error}"]"#,
         r#"command: [su, ops, -c, "echo ${error}"]"#,
         r#"command: [ssh, log.example.net, logger, "${error}"]"#,
+        r#"command: [antiphon, req, shell, run, "command=echo ${error}"]"#,
+        r#"command: [/usr/bin/choria, req, shell, -I, a, start, "command=echo ${failed}"]"#,
         r#"command: [a], undo: {command: [sh, -c, "echo ${error}"]}"#,
     ] {
         for hook in ["on_failure", "always"] {
@@ -46,6 +48,8 @@ fn text_from_nodes_is_accepted_as_data() {
         r#"command: [sh, -c, 'echo "$1"', sh, "${error}"]"#,
         r#"command: [sh, notify.sh, -c, "${error}"]"#,
         r#"command: [notify, -c, "${error}"]"#,
+        r#"command: [antiphon, req, puppet, disable, "message=${error}"]"#,
+        r#"command: [antiphon, req, shell, run, command=uptime, -I, "${failed}"]"#,
         r#"command: [sh, -c, "echo $${error} ${run.id}"]"#,
         r#"on: all, action: puppet.disable, inputs: {message: "${error}"}"#,
     ] {
