@@ -116,8 +116,12 @@ impl Run {
     /// Ends the current list if a stop has kept nodes from passing a step, even if that was its last one.
     pub(super) fn conclude_stopped_step(&mut self, asking: &Asking, out: &mut Vec<Action>) {
         // A check that is stopped between its attempts has failed all of them so far.
-        if !asking.not_retried.is_empty() && !self.is_in_own_steps() {
-            self.note_failed_check();
+        if self.phase == Phase::Main && !asking.not_retried.is_empty() {
+            if !self.is_in_own_steps() {
+                self.note_failed_check();
+            } else if asking.not_retried.contains(HERE) {
+                self.note_failed_step(asking);
+            }
         }
         for (nodes, why) in [
             (&asking.withheld, "the run was stopped"),

@@ -93,6 +93,23 @@ fn check_that_is_stopped_after_a_failed_attempt_keeps_its_nodes_from_being_done(
 }
 
 #[test]
+fn last_program_that_is_stopped_after_a_failed_attempt_keeps_its_nodes_from_being_done() {
+    let probe = ", {name: probe, command: [probe], retry: {times: 9}}";
+    let mut run = started(&playbook("batch: 1", CHANGE, probe));
+    for node in ["ap1", "ap2", "eu1"] {
+        answer(&mut run, node);
+    }
+    let (ask, failure) = (run.open_ask().unwrap(), Answer { status: 1, ..Answer::default() });
+    run.handle(Event::Answered { ask, node: HERE.into(), answer: failure }, Duration::ZERO);
+
+    run.handle(Event::Stop { reason: "stopped".into() }, Duration::ZERO);
+    run.handle(Event::Tick, Duration::ZERO);
+
+    assert!(run.is_done());
+    assert_eq!(nodes_with(&run, NodeProgress::Unverified), "eu1");
+}
+
+#[test]
 fn batch_is_left_midway_if_its_last_step_fails_elsewhere() {
     for restore in [
         "{name: restore, command: [lb]}",
