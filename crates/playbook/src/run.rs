@@ -86,6 +86,8 @@ pub struct Run {
     unverified: BTreeSet<Name>,
     /// The nodes whose wave has begun, and whose check has not passed yet.
     awaiting_check: BTreeSet<Name>,
+    /// The programs and webhooks outside rollouts that a stop has skipped.
+    skipped_local_steps: Vec<String>,
     /// The nodes that may have executed steps before a crash, with these steps.
     unknown: BTreeMap<Name, Vec<String>>,
     /// True if a rollout has continued without counting a node on which Puppet is disabled.
@@ -157,6 +159,7 @@ impl Run {
             latest_nodes: BTreeSet::new(),
             unverified: BTreeSet::new(),
             awaiting_check: BTreeSet::new(),
+            skipped_local_steps: Vec::new(),
             unknown: BTreeMap::new(),
             has_passed_over_disabled_nodes: false,
             skips_unsafe_requests: false,

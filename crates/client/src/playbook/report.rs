@@ -109,6 +109,9 @@ pub struct Report {
     /// The nodes that are done although their check has not run, by region.
     #[serde(skip)]
     pub(crate) done_without_check: BTreeMap<Name, Vec<Name>>,
+    /// The programs and webhooks that a stop has skipped after the nodes' last step.
+    #[serde(skip)]
+    pub(crate) skipped_local_steps: Vec<String>,
     /// The number of failed nodes in each region that has any.
     #[serde(skip)]
     pub(crate) failed_by_region: BTreeMap<Name, usize>,
@@ -263,6 +266,7 @@ impl Report {
             in_effect: in_effect.map(|(step, nodes)| StepInEffect { step, nodes }).collect(),
             progress: replayed.run.node_progress(),
             done_without_check: replayed.run.done_without_check(),
+            skipped_local_steps: replayed.run.skipped_local_steps().to_vec(),
             failed_by_region,
             unconfirmed,
             went_offline,

@@ -90,6 +90,7 @@ impl Run {
         }
         if list.failure.is_some() {
             self.cut_short.extend(self.waiting_in(&list, self.is_in_rollout()));
+            self.note_skipped_local_steps(&list);
         }
         if let Some(mut taken) = list.done.pop() {
             let outermost = self.stack.is_empty();

@@ -12,7 +12,7 @@ use super::{
     list::List,
     progress::has_effect,
 };
-use crate::{Condition, Name, Work};
+use crate::{Name, Work};
 
 /// The nodes that keep the changes of some of their steps, but have not passed all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
@@ -138,10 +138,7 @@ impl Run {
     /// Returns the nodes for which a list has further steps.
     pub(super) fn waiting_in(&self, list: &List, is_in_rollout: bool) -> BTreeSet<Name> {
         let mut nodes = BTreeSet::new();
-        let inputs = self.setup.for_conditions(&self.playbook);
-        let may_be_met =
-            |when: &Condition| self.unmet(when, &inputs).is_none() || self.invalid(when).is_some();
-        let is_due = |step: &SharedStep| step.when.iter().all(may_be_met);
+        let is_due = |step: &SharedStep| self.is_due(step);
         // Any step of a rollout serves its batch, even one that runs on this host or a load balancer.
         let is_work = |step: &SharedStep| !matches!(step.work, Work::Wait(_));
         if self.phase != Phase::Main {
@@ -153,6 +150,44 @@ impl Run {
             nodes.extend(if list.is_batch { &list.nodes } else { around }.iter().cloned());
         }
         nodes
+    }
+
+    /// Returns true unless a condition on the inputs skips the step.
+    fn is_due(&self, step: &SharedStep) -> bool {
+        step.when.iter().all(|when| {
+            let inputs = self.setup.for_conditions(&self.playbook);
+            self.unmet(when, &inputs).is_none() || self.invalid(when).is_some()
+        })
+    }
+
+    /// Returns the programs and webhooks that a stop has skipped after the nodes' last step. Returns none if a
+    /// node has further steps, because the run that finishes it also runs these.
+    pub fn skipped_local_steps(&self) -> &[String] {
+        let left = Vec::from_iter(self.unfinished().union(&self.unverified).cloned());
+        if self.alive(&left).is_empty() { &self.skipped_local_steps } else { &[] }
+    }
+
+    /// Notes the remaining programs and webhooks of a list, if a stop has ended it.
+    pub(super) fn note_skipped_local_steps(&mut self, list: &List) {
+        if list.failure != self.is_stopped() || self.is_in_rollout() {
+            return;
+        }
+        // A list passes here again after each of its undos.
+        for name in self.local_steps(list.remaining()) {
+            if !self.skipped_local_steps.contains(&name) {
+                self.skipped_local_steps.push(name);
+            }
+        }
+    }
+
+    /// Returns the names of the programs and webhooks among these steps.
+    fn local_steps(&self, steps: &[SharedStep]) -> Vec<String> {
+        let names = |step: &SharedStep| match &step.work {
+            Work::Request(request) if !request.is_for_nodes() => vec![step.name.clone()],
+            Work::Steps { steps, .. } => self.local_steps(steps),
+            Work::Request(_) | Work::Wait(_) => Vec::new(),
+        };
+        steps.iter().filter(|step| self.is_due(step)).flat_map(names).collect()
     }
 
     /// Adds the nodes that steps would concern. `around` are those of the enclosing step.

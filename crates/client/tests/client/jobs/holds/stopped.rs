@@ -106,6 +106,23 @@ async fn stop_names_the_check_that_no_rerun_will_run() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn stop_names_the_last_program_that_no_rerun_will_run() {
+    // In the first batch, and after the last one.
+    for (seconds, is_named) in [(50, false), (350, true)] {
+        let (site, _) = Site::of_machines(&NODES).await;
+        let roll = rollout("", &[CHANGE, REST]);
+        let steps = format!("{roll}, {REST}, {{name: notify, command: [echo]}}");
+        let line = site.playbook("{}", &steps) + " --job x";
+
+        let stopped = site.run_and_stop(&line, seconds, "").await;
+
+        let has_line = stopped.out.contains("skipped because of the stop: notify\n");
+        assert_eq!(has_line, is_named, "{stopped:#?}");
+        assert_eq!(site.page().await.contains("Skipped because of the stop"), is_named);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn hook_does_not_make_a_node_begin_its_steps() {
     let (site, _) = Site::of_machines(&NODES).await;
     let hook = "]\nalways: [{name: hook, on: fleet, action: puppet.enable}";
