@@ -53,6 +53,9 @@ fn summary(node: &Whereabouts) -> String {
             let entries = node.entries.iter().map(|entry| describe(entry, node.at));
             entries.collect::<Vec<_>>().join("; ")
         }
+        (Presence::Absent, Some(regions)) if node.is_at_site => format!(
+            "not in the node lists of {regions}: check its name, or run this command at a hub, because a site cannot see other sites"
+        ),
         (Presence::Absent, Some(regions)) => {
             format!("not in the node lists of {regions}: check its name, and that it has started")
         }
@@ -110,5 +113,29 @@ pub(super) fn entry(node: &Whereabouts) -> Entry<'_> {
         regions: node.entries.iter().map(|entry| &entry.region).collect(),
         seen: seen.map(|secs| Duration::from_secs(secs).into()),
         unknown: &node.unknown,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antiphon_admin::Report;
+
+    use super::*;
+    use crate::source::nodes::FabricNodes;
+
+    #[test]
+    fn node_that_a_site_cannot_find_may_be_at_another_site() {
+        for (is_site, advice) in [(false, "that it has started"), (true, "at a hub")] {
+            let mut report: Report =
+                serde_json::from_slice(include_bytes!("../../tests/golden/report.json")).unwrap();
+            report.core.regions.retain(|view| view.ours);
+            report.core.regions[0].spoke = is_site;
+            let mut node = Whereabouts::in_lists("n1", &report, FabricNodes::default());
+            node.searched.push(report.core.regions[0].region.clone());
+
+            let text = summary(&node);
+
+            assert!(text.contains(advice), "{text}");
+        }
     }
 }

@@ -6,7 +6,7 @@ use antiphon_admin::{
     Report,
     nodes::{NodeState, NodeView, NodesQuery},
 };
-use antiphon_core::{CandidateView, Explanation, RegionId, Rejection, Snapshot};
+use antiphon_core::{CandidateView, Explanation, RegionId, RegionView, Rejection, Snapshot};
 
 use super::{
     absence,
@@ -35,6 +35,8 @@ pub struct Whereabouts {
     pub searched: Vec<RegionId>,
     /// The regions whose lists are unavailable or out of date.
     pub unknown: Vec<UnknownNodes>,
+    /// True if the queried gateway is at a site, and so cannot search the lists of other sites.
+    pub is_at_site: bool,
 }
 
 /// A node in the list of a region.
@@ -124,7 +126,9 @@ impl Whereabouts {
             }
         }
         unknown.sort_by(|one, other| one.region.cmp(&other.region));
-        Self { name: name.to_owned(), at: own.at, entries, searched, unknown }
+        let is_site = |view: &RegionView| view.spoke || own.core.spokes.contains(&view.region);
+        let is_at_site = own.core.regions.iter().any(|view| view.ours && is_site(view));
+        Self { name: name.to_owned(), at: own.at, entries, searched, unknown, is_at_site }
     }
 
     /// Returns the state of the node.
