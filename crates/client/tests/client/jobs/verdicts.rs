@@ -149,6 +149,7 @@ async fn undecodable_output_is_an_unknown_result_that_only_a_retry_of_silent_nod
         assert_eq!(site.nodes_of("x").await["silent"], json!(["c"]), "{way}: {ended:#?}");
         let shown = site.jobs("show x").await;
         assert!(shown.out.contains("Cannot decode output"), "{way}: {shown:#?}");
+        site.outwait_requests_of("x");
         for (retry, expected) in [("retry x", [1, 1, 1]), ("retry x --silent", [1, 1, 2])] {
             site.jobs(retry).await;
             let again = site.run_with_options(&line).await;
