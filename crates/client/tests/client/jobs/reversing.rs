@@ -30,7 +30,7 @@ impl Site {
     }
 
     /// Lets the requests of a job expire, which a paused clock does not do.
-    fn outwait_requests_of(&self, job: &str) {
+    pub(super) fn outwait_requests_of(&self, job: &str) {
         self.edit(job, |text| text.replace("expire_ms\":1", "expire_ms\":"));
     }
 
