@@ -197,8 +197,11 @@ pub struct Stats {
     pub request_id: String,
     /// The number of nodes that were asked.
     pub discovered: usize,
-    /// The nodes that were asked and have not answered.
+    /// The nodes that have not answered.
     pub no_responses: BTreeSet<String>,
+    /// The nodes to which the request has not been sent. They also count in `no_responses`, unless `--stop-at`
+    /// has withdrawn them.
+    pub not_asked: BTreeSet<String>,
     /// The nodes that sent unexpected or duplicate replies, with the number of these.
     pub unexpected: BTreeMap<String, usize>,
     /// True while a service request waits for the answer of any single node.
@@ -225,6 +228,7 @@ impl Stats {
             request_id,
             discovered: no_responses.len(),
             no_responses,
+            not_asked: BTreeSet::new(),
             unexpected: BTreeMap::new(),
             any_awaited: false,
             ok: 0,
@@ -257,6 +261,11 @@ impl Stats {
                 true
             }
         }
+    }
+
+    /// Returns the nodes that have not answered, except for those to which the request was not sent.
+    pub(crate) fn silent(&self) -> impl Iterator<Item = &String> {
+        self.no_responses.difference(&self.not_asked)
     }
 
     /// Returns the number of replies, including duplicates.

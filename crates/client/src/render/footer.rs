@@ -12,7 +12,7 @@ const NAMES_MAX: usize = 200;
 const COLUMNS: usize = 3;
 
 /// Formats the short statistics: `Finished processing 3 / 3 hosts in 542ms`, then the nodes that
-/// did not answer, and those with unexpected replies.
+/// did not answer, those that were not asked, and those with unexpected replies.
 pub fn footer(stats: &Stats, style: Style) -> String {
     finished_line(stats, style) + &missing_and_unexpected(stats, NAMES_MAX)
 }
@@ -39,7 +39,7 @@ pub(crate) fn verbose_footer(stats: &Stats, style: Style) -> String {
     let rows = [
         ("Nodes", format!("{} / {}", stats.responses(), stats.discovered)),
         ("Pass / Fail", format!("{} / {}", stats.ok, stats.failed)),
-        ("No Responses", stats.no_responses.len().to_string()),
+        ("No Responses", stats.silent().count().to_string()),
         ("Unexpected Responses", stats.unexpected.len().to_string()),
         ("Start Time", start(stats.start)),
         ("Discovery Time", short(stats.discover_time)),
@@ -60,7 +60,8 @@ fn start(time: SystemTime) -> String {
 }
 
 fn missing_and_unexpected(stats: &Stats, names_max: usize) -> String {
-    let missing: Vec<_> = stats.no_responses.iter().cloned().collect();
+    let missing: Vec<_> = stats.silent().cloned().collect();
+    let not_asked: Vec<_> = stats.no_responses.intersection(&stats.not_asked).cloned().collect();
     let unexpected: Vec<_> = stats
         .unexpected
         .iter()
@@ -70,6 +71,7 @@ fn missing_and_unexpected(stats: &Stats, names_max: usize) -> String {
         })
         .collect();
     names("No Responses from", &missing, names_max)
+        + &names("Not sent to", &not_asked, names_max)
         + &names("Unexpected Responses from", &unexpected, names_max)
 }
 

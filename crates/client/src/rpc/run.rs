@@ -58,10 +58,11 @@ impl<'a, 'c> Run<'a, 'c> {
         let body = json!({"agent": agent, "action": call.action, "data": call.data});
         let filter = Filter { agent: vec![agent.to_string()], ..Filter::default() };
         let id = exchange.id().to_string();
-        let stats = match call.nodes {
+        let mut stats = match call.nodes {
             Some(nodes) => Stats::new(id, nodes.iter().map(Identity::as_str)),
             None => Stats::for_service(id),
         };
+        stats.not_asked.clone_from(&stats.no_responses);
         let results = Results {
             judges_outputs: call.judges_outputs,
             ..Results::new(agent.to_string(), call.action.to_owned(), stats)
@@ -183,7 +184,20 @@ impl<'a, 'c> Run<'a, 'c> {
             message: &self.message,
             ttl: self.ttl,
         };
-        let begin = self.exchange.send(&ask, group).await?;
+        let messages = |exchange: &mut Exchange<'_>| {
+            exchange.lend_client().0.last_sent.as_ref().map(|sent| sent.messages)
+        };
+        let earlier = messages(&mut self.exchange);
+        let begin = self.exchange.send(&ask, group).await;
+        // An error may follow the first messages, and an interrupt may prevent all without an error.
+        if let Targets::Nodes(nodes) = group
+            && messages(&mut self.exchange) != earlier
+        {
+            for node in nodes {
+                self.results.stats.not_asked.remove(node.as_str());
+            }
+        }
+        let begin = begin?;
         self.started.get_or_insert(begin);
         self.results.stats.publish_time += begin.elapsed();
         Ok(())

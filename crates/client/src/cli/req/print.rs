@@ -159,9 +159,15 @@ impl ReqArgs {
             console.warn("--show-if takes a comma as part of the value; to give several conditions, repeat the option");
         }
         let stats = &results.stats;
-        if self.is_terse() && !stats.no_responses.is_empty() {
-            let silent = some_nodes(stats.no_responses.iter().map(String::as_str), NAMED);
-            console.warn(&format!("no reply from {silent}"));
+        if self.is_terse() {
+            let (not_asked, silent): (Vec<_>, Vec<_>) = (stats.no_responses.iter())
+                .map(String::as_str)
+                .partition(|node| stats.not_asked.contains(*node));
+            for (text, nodes) in [("no reply from", silent), ("not sent to", not_asked)] {
+                if !nodes.is_empty() {
+                    console.warn(&format!("{text} {}", some_nodes(nodes, NAMED)));
+                }
+            }
         }
         if !self.is_terse() || console.progress {
             let count = selected.replies.len();

@@ -108,8 +108,8 @@ fn end_all_work() {
     NODES.iter().for_each(|name| with(name, |node| node.run_time = Duration::ZERO));
 }
 
-#[tokio::test]
-async fn replies_of_earlier_groups_are_kept_if_a_later_one_cannot_be_signed() {
+/// Returns a user whose list has more nodes than one group, and their names.
+async fn user_with_two_groups() -> (User, Vec<&'static str>) {
     let user = User::with_nodes().await;
     let mut names = NODES.to_vec();
     for number in 0..110 {
@@ -118,6 +118,24 @@ async fn replies_of_earlier_groups_are_kept_if_a_later_one_cannot_be_signed() {
         names.push(name);
     }
     fs::write(user.file("nodes"), names.join("\n")).unwrap();
+    (user, names)
+}
+
+#[tokio::test]
+async fn nodes_of_a_group_that_is_not_sent_are_not_listed_as_silent() {
+    let (user, names) = user_with_two_groups().await;
+
+    let ended = user.request("shell start command=x").await;
+
+    let unsent = names.iter().filter(|name| runs([**name]) == [0]).count();
+    assert!(ended.out.contains(&format!("\nNot sent to: {unsent}\n")), "{}", ended.out);
+    assert!(!ended.out.contains("No Responses"), "{}", ended.out);
+    assert_eq!(ended.code(), 2);
+}
+
+#[tokio::test]
+async fn replies_of_earlier_groups_are_kept_if_a_later_one_cannot_be_signed() {
+    let (user, names) = user_with_two_groups().await;
 
     let ended = user.request("shell start command=x -j").await;
 
