@@ -21,6 +21,8 @@ pub struct MissingRegion {
 const IN_DOUBT: &str = "in doubt: ";
 /// The end of the reason for a region to which an action may be on its way.
 pub(crate) const MAY_STILL_RUN: &str = "; the request may still run there";
+/// The drop reasons of a gateway's limits, which may refuse only some copies of a request.
+pub(crate) const LIMITS: [&str; 2] = ["rate-limited", "verifier-busy"];
 
 impl MissingRegion {
     /// Returns the entry for a region that is known to be missing.
@@ -42,11 +44,18 @@ impl MissingRegion {
         self.reason.ends_with(MAY_STILL_RUN)
     }
 
+    /// Returns true if a limit has dropped the request, so that some of the region's nodes may have got it.
+    pub fn is_limited(&self) -> bool {
+        LIMITS.iter().any(|limit| self.reason.ends_with(&format!("({limit})")))
+    }
+
     /// Returns the line for people.
     pub fn sentence(&self) -> String {
         let Self { region, reason, .. } = self;
         if reason.starts_with(IN_DOUBT) {
             format!("region {region} is {reason}")
+        } else if self.is_limited() {
+            format!("region {region} was not fully reached: {reason}")
         } else {
             format!("region {region} was not reached: {reason}")
         }
@@ -104,7 +113,13 @@ impl Missing {
             return String::new();
         }
         let has_doubt = self.regions.iter().any(|missing| missing.reason.starts_with(IN_DOUBT));
-        let state = if has_doubt { "not reached or in doubt" } else { "not reached" };
+        let state = if has_doubt {
+            "not reached or in doubt"
+        } else if self.regions.iter().any(MissingRegion::is_limited) {
+            "not fully reached"
+        } else {
+            "not reached"
+        };
         format!("\nRegions {state}: {}\n", self.region_names(", "))
     }
 }
@@ -117,4 +132,21 @@ pub const ALL_REGIONS: &str = "all";
 pub fn allows(pattern: &str, region: &str) -> bool {
     pattern.eq_ignore_ascii_case(ALL_REGIONS)
         || antiphon_wire::wildcard::matches_ignoring_case(pattern, region)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn region_behind_a_rate_limit_may_be_reached_in_part() {
+        for (drop, state) in [("rate-limited", "not fully reached"), ("halted", "not reached")] {
+            let reason = format!("the request was dropped ({drop})");
+            let region = MissingRegion::new("us", &reason);
+
+            assert_eq!(region.sentence(), format!("region us was {state}: {reason}"));
+            let missing = Missing { regions: vec![region], ..Missing::default() };
+            assert_eq!(missing.footer(), format!("\nRegions {state}: us\n"));
+        }
+    }
 }

@@ -163,9 +163,11 @@ fn counts(job: &Job, unreached: &Unreached<'_>, ending: &Ending<'_>) -> Option<S
 fn missing_regions(ending: &Ending<'_>, open: &[String]) -> Vec<String> {
     let missing = ending.shortfall.missing();
     let lost = missing.regions.iter().chain(&missing.away);
-    let lost = lost.map(|lost| format!("{} not reached", lost.region));
     let mut regions = open.to_vec();
-    regions.extend(lost.filter(|region| !open.contains(region)));
+    for lost in lost.filter(|lost| !open.contains(&format!("{} not reached", lost.region))) {
+        let state = if lost.is_limited() { "not fully reached" } else { "not reached" };
+        regions.push(format!("{} {state}", lost.region));
+    }
     regions
 }
 

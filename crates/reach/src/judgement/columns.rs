@@ -94,12 +94,11 @@ impl Judgement {
     /// Returns the regions from which a gateway may have kept messages of the request, because there were too
     /// many.
     pub fn limiting_regions(&self) -> BTreeSet<String> {
-        const REASONS: [&str; 2] = ["rate-limited", "verifier-busy"];
         self.regions(|row| {
             let Some(Delivery::Dropped(reason) | Delivery::Refused(reason)) = &row.delivery else {
                 return false;
             };
-            REASONS.contains(&&**reason)
+            crate::missing::LIMITS.contains(&&**reason)
         })
     }
 
