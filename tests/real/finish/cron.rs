@@ -73,7 +73,7 @@ async fn stopped_playbook_goes_on_only_after_a_retry() {
     assert_eq!(counts(&fleet, "install"), [0, 0, 0, 0, 0, 1]);
 
     set_hook("");
-    fleet.expect("jobs retry install", 0).await;
+    fleet.expect("jobs retry install --failed", 0).await;
     assert!(
         fleet
             .expect(&line, 2)

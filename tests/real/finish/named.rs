@@ -110,7 +110,7 @@ async fn failed_playbook_is_retried_only_where_it_has_not_succeeded() {
     assert!(
         fleet.expect(&line, 2).await.err.contains("; left: 1 passed only some steps, 4 missed")
     );
-    fleet.expect("jobs retry install", 0).await;
+    fleet.expect("jobs retry install --failed", 0).await;
     set_hook("kill -9 $PPID");
     fleet.user.run_until_killed(&line).await;
     assert!(fleet.expect(&line, 2).await.err.contains("antiphon playbook resume install-"));
