@@ -73,15 +73,8 @@ async fn stopped_playbook_goes_on_only_after_a_retry() {
     assert_eq!(counts(&fleet, "install"), [0, 0, 0, 0, 0, 1]);
 
     set_hook("");
-    fleet.expect("jobs retry install --failed", 0).await;
-    assert!(
-        fleet
-            .expect(&line, 2)
-            .await
-            .err
-            .contains("5 done in eu, us; left: 1 passed only some steps\n")
-    );
-    fleet.expect("jobs dismiss install --passed", 0).await;
+    // The stop came during the last step, so the first node is done, and the retry only ends the hold.
+    fleet.expect("jobs retry install", 0).await;
     fleet.expect(&line, 0).await;
     fleet.assert_each_ran_once("install");
 

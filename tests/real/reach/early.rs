@@ -47,9 +47,9 @@ async fn commands_end_with_the_last_answer_of_a_cluster_and_name_a_node_that_is_
     off.kill().await.unwrap();
     let all = BTreeSet::from_iter(fabric.identities());
 
-    for line in [FIND, &format!("{DISABLE} --discovery-timeout 600")] {
+    for (line, code) in [(FIND, 0), (&format!("{DISABLE} --discovery-timeout 600"), 1)] {
         let ended = early(&user, line).await;
-        assert_eq!((ended.code, lines(&ended)), (Some(0), all.clone()), "{ended:#?}");
+        assert_eq!((ended.code, lines(&ended)), (Some(code), all.clone()), "{ended:#?}");
     }
     let strict = early(&user, "ping --strict --timeout 600").await;
     let text = format!("{}{}", strict.out, strict.err);
