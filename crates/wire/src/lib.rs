@@ -21,7 +21,7 @@
 //!
 //! This crate is pure: it uses no clock, randomness or I/O. No input makes it panic.
 
-#![warn(missing_docs, clippy::missing_errors_doc)]
+#![warn(missing_docs)]
 
 mod base64;
 mod caller;

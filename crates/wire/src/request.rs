@@ -173,9 +173,6 @@ impl Request {
     /// In v1, the id must have exactly 32 characters and the ttl must be at least 30 s. In v2, a
     /// sender and a time are required and the ttl must be at least 1 s. Both need a message, and a
     /// filter with all of its lists and known operators. The filter is optional in v2.
-    ///
-    /// # Errors
-    /// Returns the first broken rule.
     pub fn check_schema(&self) -> Result<(), SchemaError> {
         schema::check(self)
     }

@@ -41,9 +41,6 @@ pub enum SubjectError {
 
 /// Checks that clients may publish on `subject`: its tokens must not be empty, nor contain
 /// wildcards, white space or control characters. It may have at most [`SUBJECT_BYTES_MAX`] bytes.
-///
-/// # Errors
-/// Returns the first rule that the subject breaks.
 pub fn legal_publish_subject(subject: &str) -> Result<(), SubjectError> {
     if subject.is_empty() {
         return Err(SubjectError::Empty);
@@ -109,9 +106,6 @@ pub enum Subject {
 
 impl Subject {
     /// Parses a subject.
-    ///
-    /// # Errors
-    /// Returns the errors of [`legal_publish_subject`].
     pub fn parse(subject: &str) -> Result<Self, SubjectError> {
         legal_publish_subject(subject)?;
         Ok(Self::known(subject).unwrap_or_else(|| Self::Other(subject.to_owned())))

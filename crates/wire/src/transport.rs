@@ -128,9 +128,6 @@ impl Transport {
     }
 
     /// Returns the payload with another request in `data` and the same headers.
-    ///
-    /// # Errors
-    /// Returns the errors of [`NewSecureRequest::encode`].
     pub fn with_request(&self, request: &NewSecureRequest<'_>) -> Result<Bytes, EncodeError> {
         let secure = request.encode()?;
         let Range { start, end } = self.data_range();
