@@ -123,8 +123,8 @@ impl Connection {
     /// Waits until the broker adapter behind these channels is connected.
     ///
     /// # Errors
-    /// Returns [`ConnectionError::Unreachable`] with the last failure after the time `within`.
-    /// `servers` is only used in that message. Returns [`ConnectionError::Rejected`] without waiting.
+    /// Returns `ConnectionError::Unreachable` with the last failure after the time `within`.
+    /// `servers` is only used in that message. Returns `ConnectionError::Rejected` without waiting.
     pub async fn establish(
         commands: mpsc::Sender<BrokerCommand>,
         mut events: mpsc::Receiver<BrokerEvent>,

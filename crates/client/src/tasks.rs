@@ -9,12 +9,11 @@
 //! let outcomes = tasks::run(&mut client, &run, &nodes, &mut |event| ..).await?;
 //! ```
 //!
-//! [`run`] combines [`download`], [`start`] and [`follow`]. [`Client::region`] returns the
-//! region of the node in an outcome.
+//! [`run()`] lets the nodes download the task, starts it, and follows it to its end.
 //!
-//! A [`TaskId`] identifies a run. A node never runs the same id twice. So if it is unknown
+//! A `TaskId` identifies a run. A node never runs the same id twice. So if it is unknown
 //! whether a task was started, the caller can safely start it again. A caller that has lost the
-//! connection can [`follow`] the run again, under the same caller id.
+//! connection can follow the run again, under the same caller id.
 
 mod ask;
 mod follow;
@@ -40,9 +39,6 @@ pub(crate) use run::{TaskError, run_in_batches, start_all};
 pub(crate) use run::{is_unasked, secrets};
 pub use source::Source;
 pub(crate) use source::SourceError;
-
-#[cfg(doc)]
-use crate::client::Client;
 
 /// The agent that runs tasks.
 pub(crate) const AGENT: &str = "bolt_tasks";

@@ -111,7 +111,7 @@ impl Driver {
     /// Executes the run to its end, starting with these events.
     ///
     /// # Errors
-    /// Returns [`DriveError`]. The journal contains everything that happened before the error.
+    /// The journal contains everything that happened before an error.
     pub async fn drive(
         &mut self,
         client: &mut Client,
