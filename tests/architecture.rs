@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::path::PathBuf;
 
-use antiphon_tests::{metadata, normal_tree, workspace_root};
+use antiphon_tests::{metadata, normal_tree};
 use cargo_metadata::DependencyKind;
 use toml::Table;
 
@@ -22,13 +23,13 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("wire", &[]),
     ("core", &["wire"]),
     ("buckets", &["core"]),
-    ("nodes", &["core", "wire"]),
+    ("node-list", &["core", "wire"]),
     ("jetstream", &["broker", "buckets", "core"]),
     ("text", &[]),
     ("filter", &["wire"]),
     ("playbook", &["text"]),
     ("reach", &["text", "wire"]),
-    ("sim", &["core", "nodes", "reach", "wire"]),
+    ("sim", &["core", "node-list", "reach", "wire"]),
     ("proto", &["core", "wire"]),
     ("https", &[]),
     ("host", &[]),
@@ -36,7 +37,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("output", &["text"]),
     ("broker", &["errors", "https", "text"]),
     ("identity", &["errors", "host", "https", "text", "wire"]),
-    ("admin", &["buckets", "core", "https", "identity", "nodes", "proto"]),
+    ("admin", &["buckets", "core", "https", "identity", "node-list", "proto"]),
     ("config", &["broker", "text"]),
     ("ddl", &[]),
     (
@@ -52,34 +53,71 @@ const ARROWS: &[(&str, &[&str])] = &[
             "https",
             "identity",
             "jetstream",
-            "nodes",
+            "node-list",
             "proto",
             "text",
             "wire",
         ],
     ),
-    ("settings", &["text"]),
+    ("choria-config", &["text"]),
     ("puppet", &["https", "identity", "text"]),
     (
         "node",
         &[
-            "broker", "config", "ddl", "errors", "filter", "host", "identity", "puppet",
-            "settings", "text", "wire",
+            "broker",
+            "config",
+            "ddl",
+            "errors",
+            "filter",
+            "host",
+            "identity",
+            "puppet",
+            "choria-config",
+            "text",
+            "wire",
         ],
     ),
     (
         "client",
         &[
-            "broker", "config", "ddl", "errors", "filter", "https", "identity", "output",
-            "playbook", "puppet", "reach", "settings", "text", "wire",
+            "broker",
+            "config",
+            "ddl",
+            "errors",
+            "filter",
+            "https",
+            "identity",
+            "output",
+            "playbook",
+            "puppet",
+            "reach",
+            "choria-config",
+            "text",
+            "wire",
         ],
     ),
     ("lab", &["https", "identity", "output"]),
     (
         "cli",
         &[
-            "admin", "broker", "client", "core", "errors", "gateway", "host", "https", "identity",
-            "lab", "node", "output", "playbook", "proto", "puppet", "settings", "sim", "text",
+            "admin",
+            "broker",
+            "client",
+            "core",
+            "errors",
+            "gateway",
+            "host",
+            "https",
+            "identity",
+            "lab",
+            "node",
+            "output",
+            "playbook",
+            "proto",
+            "puppet",
+            "choria-config",
+            "sim",
+            "text",
             "wire",
         ],
     ),
@@ -89,14 +127,28 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "tests",
         &[
-            "admin", "broker", "client", "core", "errors", "gateway", "identity", "lab", "node",
-            "output", "playbook", "proto", "puppet", "settings", "sim", "wire",
+            "admin",
+            "broker",
+            "client",
+            "core",
+            "errors",
+            "gateway",
+            "identity",
+            "lab",
+            "node",
+            "output",
+            "playbook",
+            "proto",
+            "puppet",
+            "choria-config",
+            "sim",
+            "wire",
         ],
     ),
 ];
 
 /// Crates whose results depend only on their input.
-const PURE: &[&str] = &["wire", "core", "buckets", "nodes", "playbook", "reach", "sim"];
+const PURE: &[&str] = &["wire", "core", "buckets", "node-list", "playbook", "reach", "sim"];
 
 /// Crates that read clocks, randomness, files or sockets, or run tasks in the background.
 const IMPURE: &[&str] = &[
@@ -182,10 +234,8 @@ fn nodes_and_clients_reach_nothing_of_the_fabric() {
 
 #[test]
 fn pure_crates_ban_what_would_make_them_impure() {
-    let root = workspace_root();
-    let folders = PURE.iter().map(|name| root.join("crates").join(name));
-    for folder in folders.filter(|folder| folder.exists()) {
-        let path = folder.join("clippy.toml");
+    for name in PURE {
+        let path = folder_of(name).join("clippy.toml");
         let text =
             fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let table: Table =
@@ -221,6 +271,14 @@ fn arrows() -> BTreeMap<String, BTreeSet<String>> {
             (short(&package.name), ours.map(|one| short(&one.name)).collect())
         })
         .collect()
+}
+
+/// Returns the folder of the crate `antiphon-NAME`.
+fn folder_of(name: &str) -> PathBuf {
+    let metadata = metadata();
+    let package = metadata.workspace_packages().into_iter().find(|it| short(&it.name) == name);
+    let manifest = &package.unwrap_or_else(|| panic!("{name} is not a crate")).manifest_path;
+    manifest.parent().expect("a manifest is in a folder").into()
 }
 
 fn short(package: &str) -> String {

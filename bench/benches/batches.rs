@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a benchmark fails by panicking")]
 #![allow(clippy::indexing_slicing, reason = "a benchmark fails by panicking")]
 
-#[path = "../../crates/gateway/src/link/compress/corpus.rs"]
+#[path = "../../crates/fabric/gateway/src/link/compress/corpus.rs"]
 mod corpus;
 
 use std::hint::black_box;

@@ -17,7 +17,7 @@ use antiphon_wire::{Federation, Transport};
 use bytes::Bytes;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 
-const VECTORS: &str = include_str!("../../crates/wire/tests/vectors/v1-rpc-replies.json");
+const VECTORS: &str = include_str!("../../crates/common/wire/tests/vectors/v1-rpc-replies.json");
 /// The start of the gateway. Until [`NOW`], it listens for beacons on its broker.
 const BEGIN: Now = Now { mono: Duration::ZERO, ..NOW };
 const NOW: Now = Now { mono: Duration::from_secs(1), unix: Duration::from_secs(1_795_478_400) };

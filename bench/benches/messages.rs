@@ -8,8 +8,8 @@ use antiphon_wire::{Federation, Transport};
 use bytes::Bytes;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 
-const V1: &str = include_str!("../../crates/wire/tests/vectors/v1-rpc-replies.json");
-const V2: &str = include_str!("../../crates/wire/tests/vectors/v2-ping-and-rpc.json");
+const V1: &str = include_str!("../../crates/common/wire/tests/vectors/v1-rpc-replies.json");
+const V2: &str = include_str!("../../crates/common/wire/tests/vectors/v2-ping-and-rpc.json");
 /// The reply subject of our region.
 const REPLY_TO: &str = "choria.federation.us.collective";
 

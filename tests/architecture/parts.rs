@@ -141,5 +141,5 @@ fn code_lines(text: &str) -> impl Iterator<Item = &str> {
 }
 
 fn parts_folder() -> PathBuf {
-    workspace_root().join("crates/core/src/gateway/parts")
+    workspace_root().join("crates/fabric/core/src/gateway/parts")
 }

@@ -120,7 +120,7 @@ const FILES_AT_THE_TOP: usize = 12;
 fn no_module_uses_a_higher_one() {
     let mut wrong = Vec::new();
     for (name, modules) in CRATES {
-        let source = workspace_root().join("crates").join(name).join("src");
+        let source = super::folder_of(name).join("src");
         let exported = exports(&read(&source.join("lib.rs")));
         let height = |module: &str| modules.iter().position(|listed| *listed == module);
         let mut seen = 0;
@@ -151,7 +151,7 @@ fn no_module_uses_a_higher_one() {
 
 #[test]
 fn the_core_is_seen_in_one_look() {
-    for folder in ["crates/core/src", "crates/core/src/gateway"] {
+    for folder in ["crates/fabric/core/src", "crates/fabric/core/src/gateway"] {
         let entries = fs::read_dir(workspace_root().join(folder)).expect(folder);
         let files = entries.filter_map(|entry| entry.ok()?.path().extension().map(|_| ())).count();
         assert!((1..=FILES_AT_THE_TOP).contains(&files), "{folder}: {files} files");

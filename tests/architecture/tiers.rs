@@ -9,8 +9,8 @@ use super::rooms::read;
 /// Each tier, and the paths in which a target of `make` looks for it.
 const TIERS: &[(&str, &[&str])] = &[
     ("slow", &["crates/", "tests/"]),
-    ("long", &["crates/sim/tests/sim/", "crates/core/src/", "tests/real"]),
-    ("real", &["tests/main.rs", "crates/client/tests/client/"]),
+    ("long", &["crates/fabric/sim/tests/sim/", "crates/fabric/core/src/", "tests/real"]),
+    ("real", &["tests/main.rs", "crates/client/client/tests/client/"]),
     ("smoke", &["tests/real"]),
 ];
 

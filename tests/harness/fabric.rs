@@ -359,7 +359,7 @@ pub fn program() -> PathBuf {
 /// If there is no such message.
 #[must_use]
 pub fn vector(file: &str, index: usize) -> (String, bytes::Bytes) {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/wire/tests/vectors");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/common/wire/tests/vectors");
     let text = std::fs::read_to_string(folder.join(file)).expect("a recorded file");
     let value: Value = serde_json::from_str(&text).expect("JSON");
     let message = &value["messages"][index];

@@ -1,6 +1,6 @@
 //! Tests of key-value buckets that gateways copy from `eu` to the other regions.
 
-#[path = "../../crates/jetstream/tests/jetstream/backup.rs"]
+#[path = "../../crates/fabric/jetstream/tests/jetstream/backup.rs"]
 mod backup;
 
 use std::{cell::RefCell, collections::BTreeMap, fs, path::PathBuf, time::Duration};

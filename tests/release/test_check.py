@@ -105,7 +105,7 @@ class ReleaseCheck(unittest.TestCase):
 
     def test_change_of_the_product_or_of_an_unlisted_file_repeats_all_steps(self):
         self.check()
-        for path in ["crates/core/src/gateway/tests/random.rs", "tests/new/run"]:
+        for path in ["crates/fabric/core/src/gateway/tests/random.rs", "tests/new/run"]:
             self.assertEqual(self.repeated_after(path), set(GATE_NAMES) - set(READERS), path)
 
     def test_single_step_gets_the_shipped_program_and_no_shortcut(self):

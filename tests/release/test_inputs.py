@@ -48,7 +48,8 @@ def files_at(path: str) -> frozenset[str]:
 
 def is_specific(place: PurePosixPath) -> bool:
     """Returns false for folders that are named to build or pack what they contain, which leaves out the tests."""
-    return str(place) not in {".", "crates", "tests"} and place.parent != PurePosixPath("crates")
+    is_crate_or_group = place.parts[:1] == ("crates",) and (len(place.parts) == 2 or f"{place}/Cargo.toml" in FILES)
+    return str(place) not in {".", "crates", "tests"} and not is_crate_or_group
 
 
 def mentions(text: str, source: str = "") -> Iterator[str]:
@@ -78,7 +79,7 @@ def entry_points(commands: str) -> Iterator[str]:
         yield from (file for file in FILES if any(fnmatchcase(file, pattern) for pattern in patterns))
     # Unit tests are part of the sources, and some read the files of other tests.
     package = re.search(r"-p antiphon-(\w+) --lib", commands)
-    sources = "crates/*/src/*.rs" if runs_all else package and f"crates/{package[1]}/src/*.rs"
+    sources = "crates/*/src/*.rs" if runs_all else package and f"crates/*{package[1]}/src/*.rs"
     yield from (name for file in FILES if sources and fnmatchcase(file, sources) for name in mentioned_by(file))
 
 
@@ -152,4 +153,4 @@ class Inputs(unittest.TestCase):
 
 def is_source_of_program(file: str) -> bool:
     is_rust = fnmatchcase(file, "crates/*/src/*.rs") or fnmatchcase(file, "crates/*/build.rs")
-    return is_rust and not file.startswith("crates/fuzz/") and not re.search(r"/tests(/|\.rs)", file)
+    return is_rust and not file.startswith("crates/testing/fuzz/") and not re.search(r"/tests(/|\.rs)", file)

@@ -18,7 +18,7 @@ use bytes::Bytes;
 /// The start of the gateway. Until [`NOW`], it listens for beacons on its broker.
 const BEGIN: Now = Now { mono: Duration::ZERO, ..NOW };
 const NOW: Now = Now { mono: Duration::from_secs(1), unix: Duration::from_secs(1_795_478_400) };
-const VECTORS: &str = include_str!("../../../crates/wire/tests/vectors/v1-rpc-replies.json");
+const VECTORS: &str = include_str!("../../../crates/common/wire/tests/vectors/v1-rpc-replies.json");
 const GRANTED: u64 = 1 << 60;
 /// The most identities in a filter, as gateways split them.
 const SHARD: usize = 8192;

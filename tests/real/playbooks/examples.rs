@@ -16,7 +16,7 @@ fn task(folder: &Path, name: &str, script: &str) {
 
 /// Writes an example playbook, with changes where a lab differs from a real fleet.
 fn example(folder: &Path, name: &str, changes: &[(&str, &str)]) {
-    let examples = workspace_root().join("crates/playbook/tests/examples");
+    let examples = workspace_root().join("crates/client/playbook/tests/examples");
     let mut text = fs::read_to_string(examples.join(name)).unwrap();
     for (from, to) in changes {
         assert!(text.contains(from), "{name}: {from}");

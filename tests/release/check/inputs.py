@@ -32,8 +32,8 @@ class Area(Enum):
     ARCHITECTURE = ("tests/architecture.rs", "tests/architecture/*")
 
     CLI_TESTS = ("crates/cli/tests/*",)
-    SIM_TESTS = ("crates/sim/tests/*",)
-    CLIENT_TESTS = ("crates/client/tests/*",)
+    SIM_TESTS = ("crates/fabric/sim/tests/*",)
+    CLIENT_TESTS = ("crates/client/client/tests/*",)
     HARNESS = ("tests/harness/*",)
     # The test program `workspace`. Its modules use each other's helpers.
     WORKSPACE = (
@@ -67,7 +67,7 @@ class Area(Enum):
 COMMON = (
     "*/Cargo.toml",
     "crates/*/src/*",
-    "crates/wire/tests/vectors/*",
+    "crates/common/wire/tests/vectors/*",
     "docs/schemas/*.json",
     "tests/chaos/sickness.c",
     "tests/package/assert",

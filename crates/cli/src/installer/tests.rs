@@ -33,8 +33,10 @@ use crate::Failure;
 
 const JOIN: &str = "--region eu --peer us=broker.us.example.net";
 /// An RSA key, as Choria needs to vouch. Generating one takes too long.
-const RSA_KEY: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../wire/tests/vectors/keys/alice.mcollective-key.pem");
+const RSA_KEY: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../common/wire/tests/vectors/keys/alice.mcollective-key.pem"
+);
 
 /// The result of a run, as far as it needs no gateway.
 struct Outcome {

@@ -173,7 +173,7 @@ fn a_trace_names_every_hop_and_the_one_that_was_silent() {
 /// Two gateways share the messages of a request, and one of them was killed for a while.
 #[test]
 fn the_audit_logs_of_several_gateways_are_shown_as_one() {
-    let lines = include_str!("../../../admin/src/audit/released.jsonl").lines().rev();
+    let lines = include_str!("../../../fabric/admin/src/audit/released.jsonl").lines().rev();
     let mut events = Events::default();
     events.read("eu".parse().unwrap(), "eu-1".parse().unwrap());
     for line in lines {
@@ -187,7 +187,7 @@ fn the_audit_logs_of_several_gateways_are_shown_as_one() {
     }
     let again = r#"{"format":1,"timestamp":"2026-12-24T07:00:45.000Z","region":"eu","gateway":"eu-1","event":"listening"}"#;
     events.add(serde_json::from_str(again).expect("a line"));
-    for line in include_str!("../../../admin/src/audit/since-0.2.0.jsonl").lines() {
+    for line in include_str!("../../../fabric/admin/src/audit/since-0.2.0.jsonl").lines() {
         events.add(serde_json::from_str(line).expect("a line"));
     }
     let entries = events.entries();

@@ -161,8 +161,9 @@ fn the_lines_of_the_audit_log_fit_their_published_schema() {
     let schema = schema("audit-log");
     let described = schema["properties"].as_object().unwrap();
     let mut seen = BTreeSet::new();
-    let later = include_str!("../../../admin/src/audit/since-0.2.0.jsonl").lines();
-    for line in include_str!("../../../admin/src/audit/released.jsonl").lines().chain(later) {
+    let later = include_str!("../../../fabric/admin/src/audit/since-0.2.0.jsonl").lines();
+    for line in include_str!("../../../fabric/admin/src/audit/released.jsonl").lines().chain(later)
+    {
         let line: Value = serde_json::from_str(line).unwrap();
         validate(&line, &schema, "audit-log");
         seen.extend(line.as_object().unwrap().keys().cloned());
@@ -318,8 +319,10 @@ mod slow {
         let file = folder.path().join("a.toml");
         fs::write(&file, SCENARIO).unwrap();
         let file = file.to_str().unwrap();
-        let playbook =
-            concat!(env!("CARGO_MANIFEST_DIR"), "/../playbook/tests/examples/update-package.yaml");
+        let playbook = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../client/playbook/tests/examples/update-package.yaml"
+        );
         let fails = ["--nodes", "ap=100", "--fail", "50%"];
         for (name, args) in [
             ("simulation", &["run", file, "--what-if", "down:eu-1@25s"][..]),

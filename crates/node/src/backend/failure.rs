@@ -51,8 +51,8 @@ mod tests {
 
     #[test]
     fn reason_of_a_failed_upgrade_is_on_standard_output() {
-        let stdout = include_str!("../../../puppet/tests/apt/upgrade.stdout").to_owned();
-        let stderr = include_str!("../../../puppet/tests/apt/upgrade.stderr").to_owned();
+        let stdout = include_str!("../../../common/puppet/tests/apt/upgrade.stdout").to_owned();
+        let stderr = include_str!("../../../common/puppet/tests/apt/upgrade.stderr").to_owned();
 
         let reason = Output { code: 100, stdout, stderr }.reason();
 

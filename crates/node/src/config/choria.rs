@@ -1,7 +1,7 @@
 //! Choria's configuration format: the `server.conf` of an existing node, with its `plugin.d`
 //! folder.
 //!
-//! The format has `key = value` lines, `#` comments and no sections. `antiphon_settings::keys`
+//! The format has `key = value` lines, `#` comments and no sections. `antiphon_choria_config::keys`
 //! defines the handling of each key. Existing files have many keys that this node does not use;
 //! they are only kept for `rpcutil#get_config_item`. But a key that forbids, narrows or
 //! authenticates something in a way that this node does not support is a problem.
@@ -16,9 +16,9 @@ use std::time::Duration;
 
 use antiphon_broker::config::CONNECT_TIMEOUT_DEFAULT;
 use antiphon_broker::{Auth, Secret, ServerUrl, Srv};
+use antiphon_choria_config::LIST_SYNTAX;
 use antiphon_config::BrokerSection;
 use antiphon_errors::with_sources;
-use antiphon_settings::LIST_SYNTAX;
 use antiphon_wire::{Collective, Identity};
 
 use tracing::warn;

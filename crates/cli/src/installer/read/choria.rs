@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use antiphon_settings::{Settings, parse_boolean};
+use antiphon_choria_config::{Settings, parse_boolean};
 
 use super::site::Found;
 use crate::{

@@ -140,7 +140,7 @@ impl Printed {
         }
         let end = self.text.floor_char_boundary(bytes_max);
         let beginning = self.text.get(..end).unwrap_or_default();
-        // Clients recognise this note: see `NOTE` in `crates/playbook/src/mask.rs`.
+        // Clients recognise this note: see `NOTE` in `crates/client/playbook/src/mask.rs`.
         format!("{beginning}\n[cut here: the task printed {} bytes]\n", self.size)
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use antiphon_settings::{
+use antiphon_choria_config::{
     Key, KeySupport, ReadError, Reader, Settings, parse_boolean, parse_duration,
 };
 use antiphon_text::UNDECODABLE;

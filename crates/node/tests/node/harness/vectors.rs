@@ -71,6 +71,6 @@ fn read<T: DeserializeOwned>(name: &str) -> T {
 /// a fixed place beside the manifest.
 fn folder() -> PathBuf {
     let folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
-    let mut folders = folders.map(|folder| folder.join("crates/wire/tests/vectors"));
+    let mut folders = folders.map(|folder| folder.join("crates/common/wire/tests/vectors"));
     folders.find(|folder| folder.is_dir()).expect("the recordings are in the workspace")
 }
