@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 
 use antiphon_client::cli::TasksCommand;
-use antiphon_client::render::Style;
+use antiphon_client::report::render::Style;
 use antiphon_client::{Console, Environment};
 use antiphon_node::{Clock, NodeConfig, Server};
 use antiphon_testkit::puppet::StandIn;

@@ -7,7 +7,7 @@ pub(crate) mod arrivals;
 pub(crate) mod node_changes;
 pub mod nodes;
 pub(crate) mod patience;
-pub mod reach;
+pub mod predicted_gaps;
 pub mod spokes;
 pub mod target;
 pub mod view;

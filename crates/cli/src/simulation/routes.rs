@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_client::playbook::{ANSWER, Reach};
+use antiphon_client::run::playbook::{ANSWER, Reach};
 use antiphon_sim::{LinkSpec, RegionSpec, Scenario, StepSpec};
 use toml::Spanned;
 

@@ -5,6 +5,7 @@
 //! prints the result and returns the exit code.
 
 mod answering;
+pub(crate) mod console;
 mod discovery;
 mod end;
 mod error;
@@ -13,6 +14,7 @@ mod failed_result;
 mod find;
 mod job;
 mod jobs;
+mod judgement;
 mod link;
 mod missing;
 mod names;
@@ -22,7 +24,6 @@ mod ping;
 mod piped;
 mod playbook;
 mod progress;
-mod reach;
 mod region;
 mod req;
 mod scope;
@@ -58,15 +59,15 @@ use antiphon_wire::Filter;
 use self::error::public_result;
 use self::piped::Effect;
 use self::session::Session;
-use crate::client::Client;
+use crate::cli::console::Console;
 use crate::config::Profile;
-use crate::connect::connect;
-use crate::console::Console;
+use crate::connection::client::Client;
+use crate::connection::connect::connect;
+use crate::connection::known_brokers::Memory;
 use crate::environment::Environment;
-use crate::memory::Memory;
 use crate::one_line;
-pub use crate::outcome::Verdict;
-use crate::render::Style;
+pub use crate::report::outcome::Verdict;
+use crate::report::render::Style;
 
 /// Connects, runs `work` with the client, disconnects and returns the exit code.
 async fn with_client(

@@ -1,6 +1,12 @@
-//! A broker connection for a client, which subscribes, publishes and receives.
+//! A broker connection for a client, which subscribes, publishes and receives. [`client`] adds the
+//! caller's identity to it, and sends the requests of all operations.
 
 mod arrivals;
+pub(crate) mod client;
+pub(crate) mod connect;
+pub(crate) mod known_brokers;
+pub(crate) mod recipients;
+pub(crate) mod regions;
 mod rejection;
 mod shared;
 
@@ -18,7 +24,6 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
-use crate::regions;
 use rejection::Attempts;
 pub(crate) use rejection::Rejection;
 

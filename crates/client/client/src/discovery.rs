@@ -30,10 +30,10 @@ pub(crate) use list::{ListError, ListFormat, parse_list};
 pub(crate) use puppetdb::PuppetDbError;
 pub(crate) use source::{Source, Wanted};
 
-use crate::client::{Client, ExchangeError};
 use crate::connection::ConnectionError;
-use crate::fabric::Missing;
-use crate::filter::literal_identities;
+use crate::connection::client::{Client, ExchangeError};
+use crate::environment::fabric::Missing;
+use crate::request::filter::literal_identities;
 
 /// The way in which nodes are found.
 #[derive(Clone, Debug, PartialEq, Eq)]

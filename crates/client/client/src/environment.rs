@@ -1,11 +1,16 @@
-//! The properties of the process that affect a command.
+//! The client's surroundings: the properties of its process, the programs that it runs on this host, and
+//! what the program that embeds it supplies.
+
+pub(crate) mod fabric;
+pub(crate) mod options;
+pub(crate) mod program;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::fabric::Fabric;
-use crate::options::Options;
+use crate::environment::fabric::Fabric;
+use crate::environment::options::Options;
 
 /// The names of files that stand for standard input.
 const INPUT_NAMES: [&str; 3] = ["-", "/dev/stdin", "/dev/fd/0"];

@@ -93,7 +93,7 @@ pub(crate) use successor::{JobExtent, Successor};
 pub(crate) use summary::JobSummary;
 pub(crate) use undos::{NotUndone, Review};
 
-use crate::missed::Missed;
+use crate::shortfall::missed::Missed;
 
 /// The last millisecond of the year 9999. Later dates cannot be printed.
 const DATE_MS_MAX: u64 = 253_402_300_799_999;

@@ -1,4 +1,10 @@
-//! Creates signed requests.
+//! Creates signed requests. The submodules prepare their parts: the filter and the limit that select
+//! nodes, the DDL that validates the inputs, and the signature.
+
+pub mod ddl;
+pub(crate) mod filter;
+pub(crate) mod limit;
+pub(crate) mod signer;
 
 use std::time::{Duration, SystemTime};
 
@@ -10,7 +16,7 @@ use antiphon_wire::{
 use bytes::Bytes;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
-use crate::signer::{SignError, Signer};
+use crate::request::signer::{SignError, Signer};
 
 /// The content of a request. The client adds the caller and the name of the host.
 #[derive(Clone, Debug)]

@@ -1,12 +1,14 @@
 //! Everything that a command could not reach: regions, sources of nodes, and known nodes. Pure.
 
+pub(crate) mod missed;
+
 use std::collections::BTreeMap;
 
 use antiphon_reach::{ALL_REGIONS, allows};
 use serde::{Deserialize, Serialize};
 
-use crate::fabric::Missing;
-use crate::missed::{Missed, MissedInRegion};
+use crate::environment::fabric::Missing;
+use crate::shortfall::missed::{Missed, MissedInRegion};
 use crate::text::some_nodes;
 
 /// The maximum number of regions to name.

@@ -1,5 +1,7 @@
 //! Helpers for text from nodes and other sources.
 
+pub(crate) mod error_line;
+
 use std::borrow::Cow;
 
 use antiphon_output::screen::escape_direction_marks;

@@ -27,7 +27,7 @@ mod orders;
 mod policy;
 mod query;
 mod rates;
-mod reach;
+mod reachability;
 mod readers;
 mod regions;
 mod reload;
@@ -60,7 +60,7 @@ use self::{
     one_way::OneWayPeers,
     open_links::OpenLinks,
     rates::Rates,
-    reach::Reach,
+    reachability::Reach,
     report::{ReportCounters, RouteCache},
     time_share::TimeShare,
     trust::Reverification,

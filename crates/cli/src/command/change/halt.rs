@@ -1,7 +1,7 @@
 //! `antiphon halt` and `antiphon resume`: the emergency stop.
 
+mod extent;
 mod others;
-mod reach;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -314,7 +314,7 @@ pub(super) async fn give(
     };
     let reaching = async {
         let halt = orders.first().filter(|order| order.is_stop && order.stop.is_halt())?;
-        Some(Box::pin(reach::notes(asked.clone(), giver.as_ref()?, &halt.stop)).await)
+        Some(Box::pin(extent::notes(asked.clone(), giver.as_ref()?, &halt.stop)).await)
     };
     let (doubts, reach, confirmed) =
         tokio::join!(doubts(asked.clone(), &orders), reaching, confirming);

@@ -13,7 +13,7 @@ use crate::{
     Failure,
     source::{
         admin::{AdminArgs, AdminConnection},
-        reach::{Assessment, answers_clients, assess, question, unanswering},
+        predicted_gaps::{Assessment, answers_clients, assess, question, unanswering},
     },
 };
 

@@ -3,7 +3,7 @@
 //! The actions depend on the agent before them, which clap's generator cannot express. So each
 //! shell's script gets a part of our own. It contains the names, and starts no program.
 
-use antiphon_client::ddl;
+use antiphon_client::request::ddl;
 use clap::Command;
 use clap_complete::Shell;
 

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use antiphon_admin::audit::AuditLine;
 use antiphon_cli::{check, command, identity, replay, resource, simulation};
-use antiphon_client::{cli as client, playbook, render};
+use antiphon_client::{cli as client, report::render, run::playbook};
 use schemars::{JsonSchema, Schema};
 use serde_json::json;
 

@@ -7,11 +7,11 @@ use antiphon_reach::RequestKind;
 use antiphon_wire::{Collective, Identity};
 
 use super::{CommandError, progress::call_with_bar};
-use crate::cli::reach::Purpose;
+use crate::cli::judgement::Purpose;
 use crate::cli::session::Session;
-use crate::client::{Client, ExchangeError, Targets};
+use crate::connection::client::{Client, ExchangeError, Targets};
 use crate::discovery::{Continue, Pong, ping_until_quiet};
-use crate::rpcutil::Rpcutil;
+use crate::run::rpcutil::Rpcutil;
 
 /// Limit on the time beyond the timeout in which [`alive`] listens while answers keep arriving.
 const OVERTIME_MAX: Duration = Duration::from_secs(30);

@@ -20,16 +20,16 @@ pub(super) use gaps::report as report_gaps;
 use super::CommandError;
 use super::answering::{answering, mark_harmless};
 use super::job::{FROM_JOB, Revisit, from_job};
+use super::judgement::{Purpose, Reach};
 use super::options::seconds;
-use super::reach::{Purpose, Reach};
+use crate::cli::console::Console;
 use crate::cli::session::Session;
-use crate::client::{Client, is_empty};
 use crate::config::Config;
 use crate::config::sources::{SourceSettings, command_line};
-use crate::console::Console;
+use crate::connection::client::{Client, is_empty};
 use crate::discovery::{Discovered, GROUP, ListFormat, Source, Validation, Wanted};
-use crate::filter::literal_identities;
 use crate::job::Job;
+use crate::request::filter::literal_identities;
 
 /// The options for discovery.
 #[derive(Clone, Debug, Default, Args)]

@@ -1,4 +1,4 @@
-//! Ends a command: saves its job, and prints the lines that [`outcome`](crate::outcome) decides.
+//! Ends a command: saves its job, and prints the lines that [`outcome`](crate::report::outcome) decides.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use antiphon_errors::Exit;
 
 use super::CommandError;
 use super::session::Session;
-use crate::console::Console;
+use crate::cli::console::Console;
 use crate::job::Job;
 use crate::one_line;
-use crate::outcome::{Ending, JobRun, JobUse, Offer, Options, Run, Verdict, decide};
+use crate::report::outcome::{Ending, JobRun, JobUse, Offer, Options, Run, Verdict, decide};
 use crate::shortfall::Shortfall;
 
 /// Ends a command whose nodes have this result. Returns its exit code.

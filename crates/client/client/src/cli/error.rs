@@ -4,17 +4,17 @@ use std::io;
 
 use antiphon_errors::Exit;
 
-use crate::client::ExchangeError;
 use crate::config::ConfigError;
-use crate::connect::ConnectError;
-use crate::ddl::{DdlError, InputError};
+use crate::connection::client::ExchangeError;
+use crate::connection::connect::ConnectError;
 use crate::discovery::{DiscoveryError, PuppetDbError};
-use crate::filter::{FactFilterError, FilterError};
 use crate::job::JobError;
-use crate::limit::LimitError;
-use crate::outcome::Verdict;
-use crate::rpc::CallError;
-use crate::tasks::{ServerError, SourceError, TaskError, TaskId};
+use crate::report::outcome::Verdict;
+use crate::request::ddl::{DdlError, InputError};
+use crate::request::filter::{FactFilterError, FilterError};
+use crate::request::limit::LimitError;
+use crate::run::rpc::CallError;
+use crate::run::tasks::{ServerError, SourceError, TaskError, TaskId};
 
 /// The reason why a command failed. The message fits on one line and names the file, key or option.
 #[derive(Debug, thiserror::Error)]

@@ -14,15 +14,15 @@ use super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude, prepare,
     public_result, with_client,
 };
+use crate::cli::console::Console;
 use crate::cli::session::Session;
-use crate::client::Client;
-use crate::console::Console;
-use crate::ddl::find;
+use crate::connection::client::Client;
 use crate::environment::Environment;
-use crate::options::Options;
-use crate::render::{facts_text, finished_line, footer, tally, verbose_footer};
-use crate::results::Results;
-use crate::rpc::Call;
+use crate::environment::options::Options;
+use crate::replies::results::Results;
+use crate::report::render::{facts_text, finished_line, footer, tally, verbose_footer};
+use crate::request::ddl::find;
+use crate::run::rpc::Call;
 
 const AGENT: &str = "rpcutil";
 const ACTION: &str = "get_fact";

@@ -17,14 +17,14 @@ use super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude, connected,
     end, job, prepare, profile, public_result, with_client,
 };
-use crate::client::Client;
-use crate::console::Console;
+use crate::cli::console::Console;
+use crate::connection::client::Client;
 use crate::discovery::Wanted;
 use crate::environment::Environment;
+use crate::environment::options::Options;
 use crate::job::{Job, JobSettings};
-use crate::openbolt::{Alias, Groups, Transport};
-use crate::options::Options;
-use crate::outcome::JobUse;
+use crate::report::openbolt::{Alias, Groups, Transport};
+use crate::report::outcome::JobUse;
 
 /// The agent that discovery asks for, as in Choria. Every node has it.
 const AGENT: &str = "rpcutil";

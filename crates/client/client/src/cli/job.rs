@@ -25,18 +25,18 @@ pub(super) use sequence::{ChosenNodes, CommandSpecificSteps, JobRunPlan};
 use self::first::FirstJob;
 use super::region;
 use super::{BatchArgs, CommandError};
+use crate::cli::console::Console;
 use crate::cli::discovery::DiscoveryMethod;
 use crate::cli::session::Session;
-use crate::client::Client;
-use crate::console::Console;
+use crate::connection::client::Client;
 use crate::discovery::{
     DiscoveryError, Excluded, ListFormat, OwnEntries, Source, Wanted, near_matches,
 };
+use crate::environment::options::Options;
 use crate::job::{
     Access, Acting, Job, JobName, JobSettings, State, Work, has_chosen_name, is_stored,
     name_of_stored,
 };
-use crate::options::Options;
 use crate::text::some_nodes;
 
 pub(super) const EXCEPT: &str = "--except";

@@ -22,13 +22,13 @@ use text::Notices;
 use super::options::UnusedLabArgs;
 use super::playbook::{holds_nodes, review_content, review_job};
 use super::{CommandError, FormatArgs, Verdict, conclude};
-use crate::console::Console;
+use crate::cli::console::Console;
 use crate::environment::Environment;
 use crate::job::{Folder, Job, JobError, JobName, Locks, Overview, State, Successor};
 use crate::one_line;
-use crate::outcome::{end_of_hold, undos};
-use crate::playbook::Store;
-use crate::render::Layout;
+use crate::report::outcome::{end_of_hold, undos};
+use crate::report::render::Layout;
+use crate::run::playbook::Store;
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a message.

@@ -27,7 +27,7 @@ use super::{CommandError, ConnectArgs};
 use crate::config::{LinkSettings, Profile};
 use crate::environment::Environment;
 use crate::text::message_line;
-use crate::{ddl, one_line};
+use crate::{one_line, request::ddl};
 
 /// The name of the link, and of Choria's program.
 pub const LINK_NAME: &str = "choria";

@@ -1,7 +1,7 @@
 //! Lists of names for other programs. A node chooses its own name, so it may be any text.
 
 use super::Verdict;
-use crate::console::Console;
+use crate::cli::console::Console;
 use crate::text::is_plain_name;
 
 /// The maximum number of warnings about names that are left out.

@@ -1,8 +1,8 @@
 //! Names the offline nodes that a change with a filter may have missed.
 
 use super::FormatArgs;
-use crate::console::Console;
-use crate::outcome::unreported_nodes;
+use crate::cli::console::Console;
+use crate::report::outcome::unreported_nodes;
 use crate::shortfall::Shortfall;
 use crate::text::message_line;
 

@@ -12,8 +12,8 @@ use super::CommandError;
 use crate::config::{Config, Profile, Protocol, Source};
 use crate::discovery::Wanted;
 use crate::environment::Environment;
-use crate::filter::FilterWords;
-use crate::options::Options;
+use crate::environment::options::Options;
+use crate::request::filter::FilterWords;
 
 /// The options that choose the configuration.
 #[derive(Clone, Debug, Default, Args)]

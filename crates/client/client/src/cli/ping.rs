@@ -10,24 +10,26 @@ use clap::Args;
 use tokio::time::Instant;
 
 use super::answering::alive;
+use super::judgement::{Purpose, Reach};
 use super::names::plain_names;
 use super::options::{ReachArgs, seconds};
-use super::reach::{Purpose, Reach};
 use super::{
     CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, Verdict, conclude, end,
     public_result, with_client,
 };
+use crate::cli::console::Console;
 use crate::cli::session::Session;
-use crate::client::Client;
-use crate::console::Console;
+use crate::connection::client::Client;
 use crate::discovery::{Continue, Pong};
 use crate::environment::Environment;
-use crate::fabric::{Missing, MissingRegion};
-use crate::filter::named_by;
-use crate::options::Options;
-use crate::outcome::JobUse;
-use crate::reach::{Finding, NO_NODE_ANSWERED, Search, SearchEvent, Searched, search};
-use crate::render::{Context, PingAnswer, PingOutcome, ping_document, ping_line, ping_summary};
+use crate::environment::fabric::{Missing, MissingRegion};
+use crate::environment::options::Options;
+use crate::gateways::{Finding, NO_NODE_ANSWERED, Search, SearchEvent, Searched, search};
+use crate::report::outcome::JobUse;
+use crate::report::render::{
+    Context, PingAnswer, PingOutcome, ping_document, ping_line, ping_summary,
+};
+use crate::request::filter::named_by;
 use crate::shortfall::Shortfall;
 use crate::text::{clean_line, is_plain_name};
 

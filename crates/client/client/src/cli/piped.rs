@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep};
 use super::failed_result::is_failed_result;
 use super::job::FROM_JOB;
 use super::{CommandError, DiscoveryArgs};
-use crate::console::Console;
+use crate::cli::console::Console;
 use crate::discovery::{ListKind, list_kind};
 use crate::environment::Environment;
 use crate::text::is_plain_name;

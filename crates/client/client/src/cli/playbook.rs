@@ -36,13 +36,13 @@ pub use simulate::{SimulatePlaybookArgs, SimulationDocument};
 pub use virtual_fleet::VirtualRegion;
 
 use super::{TaskSourceArgs, Verdict};
+use crate::cli::console::Console;
 use crate::config::Config;
-use crate::console::Console;
 use crate::environment::Environment;
+use crate::environment::options::Options;
 use crate::one_line;
-use crate::options::Options;
-use crate::playbook::{Playbook, Problem, has_tasks};
-use crate::tasks::Source;
+use crate::run::playbook::{Playbook, Problem, has_tasks};
+use crate::run::tasks::Source;
 
 /// The commands of `antiphon playbook`.
 #[derive(Clone, Debug, Subcommand)]

@@ -3,10 +3,10 @@
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::CommandError;
-use crate::client::Client;
-use crate::console::Console;
-use crate::results::Results;
-use crate::rpc::{Call, Progress, Recipients, call_on};
+use crate::cli::console::Console;
+use crate::connection::client::Client;
+use crate::replies::results::Results;
+use crate::run::rpc::{Call, Progress, Recipients, call_on};
 
 /// Runs an action. Shows a progress bar if `wanted`, and prints warnings as they occur.
 pub(super) async fn call_with_bar(

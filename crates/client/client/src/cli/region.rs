@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use antiphon_wire::reach::Intent;
 
 use super::ConnectArgs;
-use crate::client::Client;
 use crate::config::tasks::TaskSettings;
 use crate::config::{Config, ConfigError};
+use crate::connection::client::Client;
 use crate::environment::Environment;
-use crate::reach::{Audience, Finding, about_last_request};
+use crate::gateways::{Audience, Finding, about_last_request};
 use crate::text::is_plain_name;
 
 /// The name of the region if neither the configuration nor a gateway names it.

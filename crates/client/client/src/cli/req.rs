@@ -24,15 +24,15 @@ use super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
     prepare_action, public_result, with_client,
 };
-use crate::client::Client;
+use crate::cli::console::Console;
 use crate::config::Config;
-use crate::console::Console;
+use crate::connection::client::Client;
 use crate::environment::Environment;
+use crate::environment::options::Options;
 use crate::job::JobSettings;
-use crate::limit::{Limit, Pick};
-use crate::options::Options;
-use crate::render::Show;
-use crate::rpc::Batches;
+use crate::report::render::Show;
+use crate::request::limit::{Limit, Pick};
+use crate::run::rpc::Batches;
 
 /// Options of `antiphon req`.
 #[derive(Clone, Debug, Default, Args)]

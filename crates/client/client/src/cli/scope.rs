@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{CommandError, ConnectArgs, DiscoveryArgs, FilterArgs};
-use crate::client::is_empty;
-use crate::console::Console;
+use crate::cli::console::Console;
+use crate::connection::client::is_empty;
 use crate::discovery::Wanted;
 
 /// The `--do` options that select no nodes, so that any method may ignore them.

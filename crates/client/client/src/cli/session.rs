@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::client::Client;
-use crate::console::Console;
+use crate::cli::console::Console;
+use crate::connection::client::Client;
 use crate::job::Progress;
-use crate::outcome::Failure;
-use crate::render::{Layout, wording_of_message};
+use crate::report::outcome::Failure;
+use crate::report::render::{Layout, wording_of_message};
 use crate::text::clean_line;
 
 /// The means by which a command asks nodes, and talks to its user.

@@ -19,9 +19,9 @@ pub use show::TaskDocument;
 pub(crate) use source::TaskSourceArgs;
 pub(crate) use status::StatusArgs;
 
-use crate::console::Console;
+use crate::cli::console::Console;
 use crate::environment::Environment;
-use crate::options::Options;
+use crate::environment::options::Options;
 
 /// The commands of `antiphon tasks`.
 #[derive(Clone, Debug, Subcommand)]

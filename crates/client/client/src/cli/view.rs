@@ -11,16 +11,16 @@ pub(super) use self::census::{Fleet, Replies};
 use super::options::GroupArgs;
 use super::session::Session;
 use super::{CommandError, FormatArgs, Verdict, region};
-use crate::console::Console;
-use crate::ddl::Action;
+use crate::cli::console::Console;
 use crate::environment::Terminal;
-use crate::grouping::{Columns, Groups, Status};
 use crate::job::{Job, State};
-use crate::missed::Missed;
-use crate::outputs::Output;
-use crate::render::{Form, Space, Table};
-use crate::results::Results;
-use crate::show_if::Condition;
+use crate::replies::grouping::{Columns, Groups, Status};
+use crate::replies::outputs::Output;
+use crate::replies::results::Results;
+use crate::replies::show_if::Condition;
+use crate::report::render::{Form, Space, Table};
+use crate::request::ddl::Action;
+use crate::shortfall::missed::Missed;
 use crate::text::{height_at_terminal, some_nodes};
 
 /// The lines of a terminal around a table: the command, the discovery, the progress bar, the statistics,

@@ -6,7 +6,7 @@ use antiphon_wire::{Agent, Cluster, Collective, Filter, Identity, Subject};
 use tokio::time::Instant;
 
 use super::{Discovered, DiscoveryError, WINDOW};
-use crate::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
+use crate::connection::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
 use crate::request::Ask;
 
 /// The payload of a ping: `ping` in base64. Nodes decode it once more than other payloads.

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
 use super::Discovered;
-use crate::program::{Program, Variables};
+use crate::environment::program::{Program, Variables};
 
 pub(crate) const REQUEST: &str = "io.choria.choria.discovery.v1.external_request";
 pub(crate) const REPLY: &str = "io.choria.choria.discovery.v1.external_reply";

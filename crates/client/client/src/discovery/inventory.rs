@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::Discovered;
 use super::mistake::Mistake;
-use crate::filter::{FilterError, FilterWords};
+use crate::request::filter::{FilterError, FilterWords};
 
 const SCHEMA: &str = "https://choria.io/schemas/choria/discovery/v1/inventory_file.json";
 

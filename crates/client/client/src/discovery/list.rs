@@ -23,7 +23,7 @@ pub(crate) use entries::{OwnEntries, OwnList, near_matches};
 pub(crate) use excluded::Excluded;
 
 use super::Discovered;
-use crate::fabric::Missing;
+use crate::environment::fabric::Missing;
 
 /// The maximum number of names in a list. A longer one is refused.
 const NAMES_MAX: usize = 1_000_000;

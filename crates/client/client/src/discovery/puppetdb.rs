@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 use self::selection::Selection;
 use super::Discovered;
 use crate::config::sources::{Database, PORT};
-use crate::connect::client_tls;
+use crate::connection::connect::client_tls;
 
 /// The port of PuppetDB without TLS.
 const PLAIN_PORT: u16 = 8080;

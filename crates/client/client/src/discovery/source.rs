@@ -9,7 +9,7 @@ use antiphon_wire::{Cluster, Collective, Filter, Identity};
 use super::inventory::{self, Validation};
 use super::{Discovered, DiscoveryError, ListFormat, external, literal, parse_list, puppetdb};
 use crate::config::sources::SourceSettings;
-use crate::filter::literal_identities;
+use crate::request::filter::literal_identities;
 
 /// A source of nodes.
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@
 use antiphon_wire::Identity;
 
 use super::{Job, MajorityRule, Progress, State, StopAt, StopRule};
-use crate::limit::{Limit, Pick};
+use crate::request::limit::{Limit, Pick};
 
 /// The values of these options.
 #[derive(Clone, Debug, Default)]

@@ -17,9 +17,9 @@ use super::{
     Access, Content, Definition, Folder, Inputs, Job, JobError, JobKind, JobName, Selection,
     format_rfc3339, millis, now_ms,
 };
-use crate::ddl::changes_nothing;
 use crate::environment::Environment;
-use crate::options::Options;
+use crate::environment::options::Options;
+use crate::request::ddl::changes_nothing;
 use crate::request::new_request_id;
 
 /// The time after which a job expires, unless `--expires` sets another.

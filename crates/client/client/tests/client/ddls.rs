@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use antiphon_client::ddl::find;
-use antiphon_client::playbook::{Playbook, check};
+use antiphon_client::request::ddl::find;
+use antiphon_client::run::playbook::{Playbook, check};
 use antiphon_client::{Client, Environment};
 use serde_json::{Value, json};
 use tempfile::TempDir;

@@ -3,8 +3,8 @@
 
 use std::fmt::Write as _;
 
-use antiphon_client::ddl::find;
-use antiphon_client::render::{Show, Style, footer, replies, results_json, summaries};
+use antiphon_client::report::render::{Show, Style, footer, replies, results_json, summaries};
+use antiphon_client::request::ddl::find;
 use antiphon_client::{Results, RpcReply, Signer, Stats};
 use antiphon_wire::{NewSecureRequest, Transport};
 use bytes::Bytes;
@@ -68,7 +68,10 @@ fn recorded_replies_as_json_have_choria_s_shape() {
     compare("v1-get-fact.json", &results_json(&results, &action));
 }
 
-fn results(request: &Transport, reply: &Transport) -> (Results, antiphon_client::ddl::Action) {
+fn results(
+    request: &Transport,
+    reply: &Transport,
+) -> (Results, antiphon_client::request::ddl::Action) {
     let request = request.request().unwrap();
     let body: Value = serde_json::from_slice(&request.message).unwrap();
     let agent = body["agent"].as_str().unwrap().to_owned();

@@ -8,11 +8,11 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use antiphon_client::playbook::{
+use antiphon_client::run::playbook::{
     Begun, Decision, Driver, Event, Fleet, Folder, News, Outcome, Playbook, Question, Report, Run,
     Secrets, Setup, State, Store, Taken, Watcher, Way, check_tasks, page,
 };
-use antiphon_client::tasks::{Modules, Source};
+use antiphon_client::run::tasks::{Modules, Source};
 use antiphon_client::{Client, Environment};
 use serde_json::{Map, Value, json};
 use tokio::sync::oneshot;

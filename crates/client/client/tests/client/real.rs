@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use antiphon_broker::{Broker, BrokerConfig, TlsOptions};
 use antiphon_client::cli::{ExpectedRegions, PingArgs, ReqArgs};
-use antiphon_client::render::Style;
+use antiphon_client::report::render::Style;
 use antiphon_client::{Console, Environment};
 use antiphon_identity::Credentials;
 use antiphon_identity::tls::broker_client_config;

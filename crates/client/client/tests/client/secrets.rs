@@ -1,9 +1,9 @@
 //! The secret inputs of playbooks, which are neither stored nor shown.
 
-use antiphon_client::playbook::{
+use antiphon_client::run::playbook::{
     Event, Outcome, Playbook, Secrets, Setup, check, check_tasks, page,
 };
-use antiphon_client::tasks::{Modules, Source};
+use antiphon_client::run::tasks::{Modules, Source};
 use serde_json::{Value, json};
 
 use crate::nodes::{among, silent};

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use antiphon_client::cli::{ExpectedRegions, PingArgs, ReqArgs};
 use antiphon_client::config::{Config, RemoteSigner, Security};
-use antiphon_client::render::Style;
+use antiphon_client::report::render::Style;
 use antiphon_client::{Console, Environment, SignError, Signer, SignerError, one_line};
 use antiphon_identity::v1::SigningKey;
 use antiphon_identity::v2::Seed;

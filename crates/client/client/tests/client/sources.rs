@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use antiphon_client::Console;
 use antiphon_client::cli::FindArgs;
 use antiphon_client::config::Profile;
-use antiphon_client::render::Style;
+use antiphon_client::report::render::Style;
 use antiphon_testkit::pki::{Authority, Clients, Subject};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

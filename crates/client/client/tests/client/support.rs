@@ -14,7 +14,7 @@ use antiphon_client::cli::{
     Verdict,
 };
 use antiphon_client::config::{Config, Profile, Security};
-use antiphon_client::render::Style;
+use antiphon_client::report::render::Style;
 use antiphon_client::{Client, Connection, Console, Environment, Options, Signer};
 use antiphon_identity::v1::{CallerLists, SecureRequest, Verifier};
 use antiphon_identity::{TrustBundle, UnixTime};

@@ -1,9 +1,9 @@
 //! The service for clients: the answers to their questions, and the messages of the counts that they ask for.
 //!
-//! A question arrives as one event, and leads to queries and to the answer, which [`reach`] puts together.
+//! A question arrives as one event, and leads to queries and to the answer, which [`evidence`] puts together.
 
+mod evidence;
 mod nodes;
-mod reach;
 
 use antiphon_wire::reach::{ConfirmedServers, NamesQuestion, ReachQuestion};
 

@@ -7,13 +7,13 @@ use super::listed::RollCall;
 use super::{DiscoveryArgs, DiscoveryMethod, Found, JobRun};
 use crate::cli::CommandError;
 use crate::cli::job::Revisit;
-use crate::cli::reach::Reach;
+use crate::cli::judgement::Reach;
 use crate::cli::session::Session;
+use crate::connection::recipients::only_for;
 use crate::discovery::{Continue, Discovered, DiscoveryError, Method, Wanted, discover};
-use crate::filter::{literal_identities, named_by};
-use crate::groups::only_for;
+use crate::gateways::{Search, SearchEvent, search};
 use crate::job::Coverage;
-use crate::reach::{Search, SearchEvent, search};
+use crate::request::filter::{literal_identities, named_by};
 
 impl DiscoveryArgs {
     /// Finds the nodes with a method from [`Self::choose_method`].

@@ -7,14 +7,14 @@ use antiphon_errors::Exit;
 use antiphon_wire::Identity;
 
 use crate::cli::answering::alive;
-use crate::cli::reach::{Purpose, Reach};
+use crate::cli::console::Console;
+use crate::cli::judgement::{Purpose, Reach};
 use crate::cli::session::Session;
 use crate::cli::{CommandError, Verdict, end};
-use crate::client::{Client, ExchangeError};
-use crate::console::Console;
-use crate::outcome::JobUse;
-use crate::reach::Audience;
-use crate::render::Context;
+use crate::connection::client::{Client, ExchangeError};
+use crate::gateways::Audience;
+use crate::report::outcome::JobUse;
+use crate::report::render::Context;
 
 /// The nodes that were found.
 #[derive(Default)]

@@ -4,10 +4,10 @@ use antiphon_output::quoted;
 
 use super::DiscoveryMethod;
 use crate::cli::CommandError;
+use crate::cli::console::Console;
 use crate::cli::session::Session;
-use crate::console::Console;
 use crate::discovery::{Source, Wanted};
-use crate::fabric::Missing;
+use crate::environment::fabric::Missing;
 use crate::job::{JobError, JobName};
 use crate::shortfall::Shortfall;
 

@@ -7,10 +7,10 @@ use antiphon_wire::{Filter, Identity};
 use super::Found;
 use crate::cli::CommandError;
 use crate::cli::answering::alive;
-use crate::cli::reach::Purpose;
+use crate::cli::judgement::Purpose;
 use crate::cli::session::Session;
-use crate::client::{Client, ExchangeError};
-use crate::reach::Thoroughness;
+use crate::connection::client::{Client, ExchangeError};
+use crate::gateways::Thoroughness;
 
 /// The nodes of a list, before a broadcast asks which of them match a filter.
 pub(super) struct RollCall {

@@ -12,16 +12,16 @@ use tokio::time::{Instant, sleep};
 use self::unselected::Unselected;
 use super::{FROM_JOB, JOB};
 use crate::cli::CommandError;
+use crate::cli::console::Console;
 use crate::cli::playbook::review_content;
 use crate::cli::session::Session;
-use crate::console::Console;
 use crate::discovery::Wanted;
-use crate::filter::{has_conditions, matcher_for};
 use crate::job::{
     Content, Inheritance, Job, JobError, JobExtent, JobName, JobSettings, Origin, Selection, State,
     Work, stored_origin,
 };
 use crate::one_line;
+use crate::request::filter::{has_conditions, matcher_for};
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a warning. Once they are dealt with, the next run names further ones.

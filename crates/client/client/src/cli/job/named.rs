@@ -10,11 +10,11 @@ use antiphon_wire::reach::Intent;
 use super::{EXCEPT, JOB, warn_of_successor};
 use crate::cli::CommandError;
 use crate::cli::session::Session;
-use crate::client::{Client, ExchangeError};
+use crate::connection::client::{Client, ExchangeError};
+use crate::gateways::{Finding, about_routes};
 use crate::job::{
     Access, Job, JobError, JobKind, JobName, JobSettings, Work, format_rfc3339, now_ms,
 };
-use crate::reach::{Finding, about_routes};
 
 const STRICT: &str = "--strict";
 

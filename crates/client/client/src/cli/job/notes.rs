@@ -4,8 +4,8 @@
 use antiphon_output::human;
 
 use crate::cli::BatchArgs;
+use crate::cli::console::Console;
 use crate::cli::session::Session;
-use crate::console::Console;
 use crate::job::{Job, State, name_of_stored};
 
 /// Notes that the batches which the configuration sets for `mco` do not apply.

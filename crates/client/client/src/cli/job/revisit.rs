@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use antiphon_wire::Identity;
 
 use crate::cli::answering::alive;
-use crate::cli::reach::Purpose;
-use crate::client::{Client, ExchangeError};
-use crate::groups::GROUP_MAX;
+use crate::cli::judgement::Purpose;
+use crate::connection::client::{Client, ExchangeError};
+use crate::connection::recipients::GROUP_MAX;
+use crate::gateways::{Finding, about_obstacles};
 use crate::job::{Job, Scope, State};
-use crate::reach::{Finding, about_obstacles};
 
 /// Limit on the missed nodes that are pinged by name. Beyond it, a broadcast is cheaper.
 const PINGED_MAX: usize = 1000;

@@ -9,7 +9,7 @@ use super::{OpenJob, leave_out};
 use crate::cli::CommandError;
 use crate::cli::answering::alive;
 use crate::cli::discovery::Found;
-use crate::cli::reach::{Purpose, Reach};
+use crate::cli::judgement::{Purpose, Reach};
 use crate::cli::session::Session;
 use crate::job::{Coverage, Job, Reason, Scope, Search, State};
 use crate::shortfall::Shortfall;

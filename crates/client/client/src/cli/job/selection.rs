@@ -9,10 +9,10 @@ use ring::digest::{Context, SHA256};
 
 use crate::cli::discovery::DiscoveryMethod;
 use crate::cli::{BatchArgs, CommandError};
-use crate::client::Client;
+use crate::connection::client::Client;
+use crate::connection::known_brokers::marks_of_fabric;
 use crate::discovery::{Source, Wanted};
 use crate::job::Selection;
-use crate::memory::marks_of_fabric;
 
 /// The number of bytes of a digest that are kept.
 const DIGEST_BYTES: usize = 6;

@@ -17,12 +17,12 @@ use crate::cli::discovery::{DiscoveryMethod, Found};
 use crate::cli::offline::{self, Reader};
 use crate::cli::session::Session;
 use crate::cli::{BatchArgs, CommandError, DiscoveryArgs, Verdict, end};
-use crate::client::Client;
+use crate::connection::client::Client;
+use crate::connection::regions::ReplyOrigin;
 use crate::discovery::{Source, Wanted};
 use crate::job::{Access, Acting, Job, JobKind, JobSettings, MajorityRule, State, StopRule, Work};
-use crate::limit::{Limit, Pick};
-use crate::outcome::{Offer, Run};
-use crate::regions::ReplyOrigin;
+use crate::report::outcome::{Offer, Run};
+use crate::request::limit::{Limit, Pick};
 
 /// One run of a job, as the command line describes it.
 pub(in crate::cli) struct JobRunPlan<'a> {

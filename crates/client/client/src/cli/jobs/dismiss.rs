@@ -11,11 +11,11 @@ use super::{
     some_names,
 };
 use crate::cli::CommandError;
-use crate::console::Console;
+use crate::cli::console::Console;
 use crate::environment::Environment;
 use crate::job::{Folder, Job, JobName, Scope, State};
-use crate::missed::UNKNOWN_REGION;
-use crate::outcome::Leftovers;
+use crate::report::outcome::Leftovers;
+use crate::shortfall::missed::UNKNOWN_REGION;
 
 /// Options of `antiphon jobs dismiss`.
 #[derive(Clone, Debug, Default, Args)]

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use clap::Args;
 
 use super::document::{JobsDocument, ListedJob};
+use crate::cli::console::Console;
 use crate::cli::options::UnusedLabArgs;
 use crate::cli::{CommandError, FormatArgs};
-use crate::console::Console;
 use crate::job::{Folder, JobError, JobName};
 
 /// Options of `antiphon jobs forget`.

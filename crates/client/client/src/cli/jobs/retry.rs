@@ -11,7 +11,7 @@ use super::{
     some_names,
 };
 use crate::cli::CommandError;
-use crate::console::Console;
+use crate::cli::console::Console;
 use crate::environment::Environment;
 use crate::job::{Folder, Job, JobName, State, now_ms};
 

@@ -8,8 +8,8 @@ use antiphon_output::{human, quoted, render};
 
 use super::document::ListedJob;
 use crate::job::{Progress, Reason, State, Successor};
-use crate::outcome::{Detail, WITHOUT_GATEWAY, steps};
-use crate::render::Layout;
+use crate::report::outcome::{Detail, WITHOUT_GATEWAY, steps};
+use crate::report::render::Layout;
 use crate::text::clean;
 
 /// The states in the order in which they are shown. Those that need a person come last, above the steps.

@@ -5,7 +5,7 @@ use antiphon_wire::{FactFilter, Filter};
 
 use super::line::Line;
 use crate::cli::CommandError;
-use crate::filter::FactFilterError;
+use crate::request::filter::FactFilterError;
 
 /// The operators as they are typed and as they are sent. Longer ones come first.
 const OPERATORS: [(&str, &str); 10] = [

@@ -10,15 +10,15 @@ use tokio::time::Instant;
 use super::error::LinkError;
 use super::handover::Discovery;
 use super::line::{Line, Verb};
-use crate::cli::reach::{Purpose, Reach};
+use crate::cli::console::Console;
+use crate::cli::judgement::{Purpose, Reach};
 use crate::cli::session::Session;
 use crate::cli::{CommandError, ConnectArgs, connected};
 use crate::config::Profile;
-use crate::console::Console;
 use crate::discovery::{Continue, Discovered, Pong};
 use crate::environment::Environment;
-use crate::reach::{Search, SearchEvent, Thoroughness, search};
-use crate::render::{PingAnswer, PingOutcome, ping_line, ping_summary};
+use crate::gateways::{Search, SearchEvent, Thoroughness, search};
+use crate::report::render::{PingAnswer, PingOutcome, ping_line, ping_summary};
 use crate::text::clean_line;
 
 /// The variable with the regions that may be missing. `mco` cannot pass an option to the link.

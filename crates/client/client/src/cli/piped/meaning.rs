@@ -4,7 +4,7 @@ use antiphon_wire::Filter;
 
 use super::{Input, Origin, Output, Piped};
 use crate::cli::CommandError;
-use crate::client::is_empty;
+use crate::connection::client::is_empty;
 
 /// The effect of a command on the nodes that it selects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -18,6 +18,7 @@ use super::plan::{outline, warn_of_missing_facts};
 use super::resume::report;
 use super::screen::Screen;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
+use crate::cli::console::Console;
 use crate::cli::job::OpenJob;
 use crate::cli::offline::{self, Reader};
 use crate::cli::options::RunJobArgs;
@@ -25,18 +26,17 @@ use crate::cli::piped::refuse_list;
 use crate::cli::region::LOCAL;
 use crate::cli::session::Session;
 use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client, job};
-use crate::client::Client;
 use crate::config::Config;
-use crate::console::Console;
+use crate::connection::client::Client;
 use crate::environment::Environment;
 use crate::job::{Access, Job, State as NodeState, now_ms};
-use crate::playbook::{
+use crate::request::new_request_id;
+use crate::run::playbook::{
     Begun, DriveError, Driver, Event, Folder, Lock, Omitted, Playbook, Report, Secrets, Setup,
     State, Store, StoreError, Way, Work, check, check_tasks, find_inputs, timeouts,
 };
-use crate::request::new_request_id;
+use crate::run::tasks::Source;
 use crate::shortfall::MissedChange;
-use crate::tasks::Source;
 
 /// Options of `antiphon playbook run`.
 #[derive(Clone, Debug, Default, Args)]
@@ -363,7 +363,7 @@ impl Running {
         self,
         session: &mut Session<'_>,
         screen: &mut Screen,
-        first: impl FnOnce(crate::playbook::Taken) -> Vec<Event>,
+        first: impl FnOnce(crate::run::playbook::Taken) -> Vec<Event>,
     ) -> Result<Exit, PlaybookError> {
         // An earlier command or this one may have run steps, whatever has failed.
         self.drive_to_end(session, screen, first).await.map_err(PlaybookError::after_sending)
@@ -373,7 +373,7 @@ impl Running {
         self,
         session: &mut Session<'_>,
         screen: &mut Screen,
-        first: impl FnOnce(crate::playbook::Taken) -> Vec<Event>,
+        first: impl FnOnce(crate::run::playbook::Taken) -> Vec<Event>,
     ) -> Result<Exit, PlaybookError> {
         let Self { playbook, folder, begun, inputs, tasks, job } = self;
         let run = folder.id.clone();

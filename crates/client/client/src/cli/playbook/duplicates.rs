@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use antiphon_wire::{Collective, Identity};
 
 use crate::cli::session::Session;
-use crate::client::{ExchangeError, Targets};
+use crate::connection::client::{ExchangeError, Targets};
 use crate::discovery::{Continue, Pong, ping_until_quiet};
 
 /// Pings nodes by name, and returns those that answer more than once. Listens for the whole time of

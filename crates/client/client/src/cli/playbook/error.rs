@@ -7,7 +7,7 @@ use antiphon_playbook::Mask;
 
 use super::{Verdict, one_line};
 use crate::cli::CommandError;
-use crate::playbook::{DriveError, OriginError, Problem, StoreError};
+use crate::run::playbook::{DriveError, OriginError, Problem, StoreError};
 
 /// The reason why a playbook command failed.
 #[derive(Debug, thiserror::Error)]

@@ -6,10 +6,10 @@ use serde_json::{Map, Value};
 use super::nodes::Found;
 use crate::cli::session::Session;
 use crate::cli::{CommandError, progress::call_with_bar};
-use crate::client::ExchangeError;
-use crate::playbook::by_collective;
-use crate::rpc::Call;
-use crate::rpcutil::Rpcutil;
+use crate::connection::client::ExchangeError;
+use crate::run::playbook::by_collective;
+use crate::run::rpc::Call;
+use crate::run::rpcutil::Rpcutil;
 
 /// The number of times that a node is asked for a fact. One message may be lost.
 const ATTEMPTS: usize = 2;

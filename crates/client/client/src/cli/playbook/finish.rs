@@ -21,17 +21,17 @@ use super::begin::Prepared;
 use super::intent::requests_to_nodes;
 use super::nodes::{Found, used_sets, wanted};
 use super::resume::{report, stored_playbook};
+use crate::cli::console::Console;
 use crate::cli::job::OpenJob;
 use crate::cli::session::Session;
 use crate::cli::{CommandError, Verdict, end, job};
-use crate::client::Client;
-use crate::console::Console;
+use crate::connection::client::Client;
 use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::job::{Access, Acting, Inputs, Job, JobError, Selection, State as NodeState, Work};
 use crate::one_line;
-use crate::outcome::{Offer, Run};
-use crate::playbook::{
+use crate::report::outcome::{Offer, Run};
+use crate::run::playbook::{
     Begun, Fleet, Name, Omitted, Playbook, Report, Secrets, Setup, State, Store,
 };
 use crate::shortfall::Shortfall;

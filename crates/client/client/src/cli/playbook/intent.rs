@@ -3,9 +3,9 @@
 use antiphon_playbook::{Request, Steps};
 use serde_json::{Value, json};
 
-use crate::ddl::changes_nothing;
-use crate::playbook::{Playbook, Work};
-use crate::tasks::AGENT;
+use crate::request::ddl::changes_nothing;
+use crate::run::playbook::{Playbook, Work};
+use crate::run::tasks::AGENT;
 
 /// Returns the requests to nodes. A playbook in which they differ is another job.
 pub(super) fn requests_to_nodes(playbook: &Playbook) -> Vec<Value> {

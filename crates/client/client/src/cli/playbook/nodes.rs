@@ -13,22 +13,22 @@ use super::PlaybookError;
 use super::duplicates::answering_twice;
 use super::intent::{first_action, may_change};
 use crate::cli::job::OpenJob;
-use crate::cli::reach::{Purpose, Reach};
+use crate::cli::judgement::{Purpose, Reach};
 use crate::cli::session::Session;
 use crate::cli::{CommandError, DiscoveryArgs, FilterArgs, discovery, job, region};
 use crate::cli::{
     answering::{alive, answering},
     progress::call_with_bar,
 };
-use crate::client::Client;
+use crate::connection::client::Client;
 use crate::discovery::{Discovered, Wanted};
+use crate::environment::program::{Program, Variables};
+use crate::gateways::Audience;
 use crate::job::{Job, Scope};
-use crate::limit::{Limit, Pick};
-use crate::playbook::{Fleet, Name, Playbook, some_nodes};
-use crate::program::{Program, Variables};
-use crate::reach::Audience;
-use crate::rpc::Call;
-use crate::rpcutil::Rpcutil;
+use crate::request::limit::{Limit, Pick};
+use crate::run::playbook::{Fleet, Name, Playbook, some_nodes};
+use crate::run::rpc::Call;
+use crate::run::rpcutil::Rpcutil;
 use crate::shortfall::Shortfall;
 
 /// An agent that every node has.

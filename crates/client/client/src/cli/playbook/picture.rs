@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::playbook::{Region, Run};
+use crate::run::playbook::{Region, Run};
 use crate::text::{clean, cut};
 
 /// The width if that of the terminal is unknown. The picture is at least half as wide.

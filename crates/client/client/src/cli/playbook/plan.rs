@@ -18,16 +18,16 @@ use super::begin::{Prepared, find, own_region};
 use super::error::located;
 use super::nodes::{Found, SearchContext};
 use super::{FileArgs, PlaybookError, TasksFromArgs, finish, pairs, read, wrong};
+use crate::cli::console::Console;
 use crate::cli::options::TargetArgs;
 use crate::cli::session::Session;
 use crate::cli::{ConnectArgs, FormatArgs, Verdict, client, end};
-use crate::console::Console;
 use crate::environment::Environment;
-use crate::fabric::Missing;
+use crate::environment::fabric::Missing;
 use crate::job::Access;
-use crate::missed::Missed;
-use crate::outcome::JobUse;
-use crate::playbook::{Playbook, Secrets, Setup, check, some_nodes, warnings};
+use crate::report::outcome::JobUse;
+use crate::run::playbook::{Playbook, Secrets, Setup, check, some_nodes, warnings};
+use crate::shortfall::missed::Missed;
 use crate::text::clean;
 
 /// The maximum number of nodes to name for each wave. `-v` names all.

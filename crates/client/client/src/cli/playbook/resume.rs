@@ -6,12 +6,12 @@ use clap::{Args, ValueEnum};
 use super::begin::Running;
 use super::screen::Screen;
 use super::{PlaybookError, TasksFromArgs, finish, pairs};
+use crate::cli::console::Console;
 use crate::cli::session::Session;
 use crate::cli::{ConnectArgs, FormatArgs, Verdict, client};
-use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::Job;
-use crate::playbook::{
+use crate::run::playbook::{
     Begun, Decision, Driver, Event, Folder, Playbook, Report, State, Store, StoreError, Way,
     find_inputs,
 };

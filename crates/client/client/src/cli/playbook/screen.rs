@@ -3,15 +3,15 @@
 use std::io::{IsTerminal as _, Write as _, stdin};
 use std::time::Duration;
 
-use crate::playbook::since;
+use crate::run::playbook::since;
 use antiphon_output::screen::escape_direction_marks;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle};
 use tokio::sync::oneshot;
 
 use super::picture::{columns, draw};
 use crate::cli::FormatArgs;
-use crate::console::Console;
-use crate::playbook::{Begun, News, Question, Run, Watcher, told, unfinished_nodes};
+use crate::cli::console::Console;
+use crate::run::playbook::{Begun, News, Question, Run, Watcher, told, unfinished_nodes};
 use crate::text::{clean, message_line};
 
 /// The interval at which the elapsed time is redrawn while nothing happens.

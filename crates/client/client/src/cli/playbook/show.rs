@@ -15,12 +15,12 @@ use serde::Serialize;
 use super::resume::{report, stored_playbook};
 use super::screen::clock;
 use super::{PlaybookError, Verdict};
+use crate::cli::console::Console;
 use crate::cli::options::UnusedLabArgs;
 use crate::cli::{CommandError, FormatArgs};
-use crate::console::Console;
 use crate::environment::Environment;
-use crate::last_lines::LastLines;
-use crate::playbook::{
+use crate::replies::last_lines::LastLines;
+use crate::run::playbook::{
     Folder, Outcome, Report, RunOverview, State, Store, Verdict as Ended, page, some_nodes,
     unfinished_nodes,
 };

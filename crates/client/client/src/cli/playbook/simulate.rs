@@ -21,14 +21,14 @@ use super::plan::{NAMED, known_inputs, outline, waves_text};
 use super::screen::clock;
 use super::virtual_fleet::{Groups, VirtualRegion, check_region, virtual_fleet};
 use super::{FileArgs, PlaybookError, end, read, wrong};
+use crate::cli::console::Console;
 use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict};
-use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::now_ms;
-use crate::playbook::{
+use crate::report::render::Style;
+use crate::run::playbook::{
     Begun, Fleet, Name, News, Playbook, Report, Secrets, Setup, Way, check, page, timeouts, told,
 };
-use crate::render::Style;
 
 /// The options of `antiphon sim playbook` that concern the playbook.
 #[derive(Clone, Debug, Default, Args)]
@@ -268,7 +268,7 @@ fn row(seed: u64, simulated: &Simulated, fleet: &Fleet) -> Row {
     Row {
         seed,
         asked_nodes: simulated.records.iter().any(is_for_nodes),
-        is_good: simulated.outcome.verdict == crate::playbook::Verdict::Good,
+        is_good: simulated.outcome.verdict == crate::run::playbook::Verdict::Good,
         took_ms: u64::try_from(simulated.took.as_millis()).unwrap_or(u64::MAX),
         stopped_in: error.as_ref().and_then(|_| waves.into_iter().next()).unwrap_or_default(),
         error,

@@ -7,7 +7,7 @@ use antiphon_playbook::{Name, Reach};
 use serde_json::Value;
 
 use super::PlaybookError;
-use crate::playbook::{Fleet, Playbook};
+use crate::run::playbook::{Fleet, Playbook};
 
 /// The default number of groups in a region.
 const GROUPS: usize = 4;

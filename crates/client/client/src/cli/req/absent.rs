@@ -11,12 +11,12 @@ use antiphon_wire::Identity;
 use crate::cli::CommandError;
 use crate::cli::answering::{alive, answering, mark_harmless};
 use crate::cli::discovery::Found;
-use crate::cli::reach::Purpose;
+use crate::cli::judgement::Purpose;
 use crate::cli::session::Session;
-use crate::client::Client;
+use crate::connection::client::Client;
+use crate::gateways::{Audience, Finding, Judgement, about_last_request, about_routes};
 use crate::job::{Job, JobKind};
-use crate::reach::{Audience, Finding, Judgement, about_last_request, about_routes};
-use crate::rpc::Batches;
+use crate::run::rpc::Batches;
 
 /// The request that is about to be sent.
 pub(super) struct Request<'a> {

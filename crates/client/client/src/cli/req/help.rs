@@ -5,8 +5,8 @@ use antiphon_output::screen::Screen;
 use antiphon_output::table::{Column, Table};
 
 use crate::cli::{CommandError, ConnectArgs};
-use crate::ddl::{Action, AgentDdl, DdlError, Input, Loaded, load};
 use crate::environment::Environment;
+use crate::request::ddl::{Action, AgentDdl, DdlError, Input, Loaded, load};
 use crate::text::message_line;
 
 /// The screen for tables, which fit 80 columns with their indentation.

@@ -14,11 +14,11 @@ use super::run::Plan;
 use crate::cli::progress::new_bar;
 use crate::cli::session::Session;
 use crate::one_line;
-use crate::outputs::LastRun;
-use crate::puppet_run::{LOG_LOST, missing_logs_warning, without_node};
-use crate::results::Results;
-use crate::rpc::{Call, Progress, Recipients, call_on};
-use crate::show_if;
+use crate::replies::outputs::LastRun;
+use crate::replies::puppet_run::{LOG_LOST, missing_logs_warning, without_node};
+use crate::replies::results::Results;
+use crate::replies::show_if;
+use crate::run::rpc::{Call, Progress, Recipients, call_on};
 
 /// The input that requests the log, and the output that contains it.
 const LOGS: &str = "logs";

@@ -8,19 +8,21 @@ use antiphon_output::human;
 use antiphon_wire::Identity;
 
 use super::ReqArgs;
+use crate::cli::console::Console;
 use crate::cli::discovery::Found;
 use crate::cli::names::plain_names;
 use crate::cli::session::Session;
 use crate::cli::view::{Fleet, Replies, View, mention_failures, verdict};
 use crate::cli::{CommandError, Verdict, region};
-use crate::console::Console;
-use crate::ddl::Action;
-use crate::missed::UNKNOWN_REGION;
-use crate::regions::ReplyOrigin;
-use crate::render::{self, Additions, Show};
-use crate::results::{Results, RpcReply};
-use crate::rollout::RESULT;
-use crate::show_if::{self, Match};
+use crate::connection::regions::ReplyOrigin;
+use crate::replies::results::{Results, RpcReply};
+use crate::replies::show_if;
+use crate::replies::show_if::Match;
+use crate::report::render;
+use crate::report::render::{Additions, Show};
+use crate::request::ddl::Action;
+use crate::run::rollout::RESULT;
+use crate::shortfall::missed::UNKNOWN_REGION;
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a warning.

@@ -17,16 +17,16 @@ use super::wait::{WAIT, Wait};
 use super::{DisplayArg, ReqArgs, absent, warnings};
 use crate::cli::session::Session;
 use crate::cli::view::View;
-use crate::client::Client;
 use crate::config::Config;
-use crate::ddl::{Action, AgentDdl, changes_nothing, find};
+use crate::connection::client::Client;
 use crate::discovery::Wanted;
+use crate::gateways::{Audience, Guess};
 use crate::job::{Acting, Inputs, Job, JobSettings, Reason, State, Work};
-use crate::limit::Limit;
-use crate::reach::{Audience, Guess};
-use crate::results::{Results, Stats};
-use crate::rpc::{Call, Recipients, send_only};
-use crate::show_if;
+use crate::replies::results::{Results, Stats};
+use crate::replies::show_if;
+use crate::request::ddl::{Action, AgentDdl, changes_nothing, find};
+use crate::request::limit::Limit;
+use crate::run::rpc::{Call, Recipients, send_only};
 
 /// The agent whose requests are not stored as jobs, unless they have a name.
 const UNSTORED_AGENT: &str = "rpcutil";

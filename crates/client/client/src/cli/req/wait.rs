@@ -15,11 +15,11 @@ use crate::cli::discovery::Found;
 use crate::cli::job::ChosenNodes;
 use crate::cli::session::Session;
 use crate::cli::{CommandError, Verdict};
-use crate::client::Client;
+use crate::connection::client::Client;
 use crate::job::{Job, JobError, JobSettings, NodeResult, State, StopAt, Work};
-use crate::last_lines::LastLines;
-use crate::puppet_run::FailureDetails;
-use crate::rollout::{
+use crate::replies::last_lines::LastLines;
+use crate::replies::puppet_run::FailureDetails;
+use crate::run::rollout::{
     Change, Driver, EarlierStart, FollowedWork, Requests, ResultKind, RunLimits, Settings, Window,
     followed_work,
 };

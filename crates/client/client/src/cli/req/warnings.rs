@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use antiphon_playbook::ActionRules;
 
 use super::ReqArgs;
-use crate::console::Console;
-use crate::ddl::{Action, load};
-use crate::rollout::followed_work;
+use crate::cli::console::Console;
+use crate::request::ddl::{Action, load};
+use crate::run::rollout::followed_work;
 
 /// Warns of a damaged DDL of the site, which may be the reason why a request is refused.
 pub(super) fn after_refusal(request: &ReqArgs, libraries: &[PathBuf], console: &mut Console) {

@@ -3,15 +3,15 @@
 use indicatif::ProgressBar;
 
 use super::super::{CommandError, FormatArgs, Verdict};
+use crate::cli::console::Console;
 use crate::cli::progress::new_bar;
 use crate::cli::region::LOCAL;
 use crate::cli::session::Session;
 use crate::cli::view::{Fleet, View, mention_failures};
-use crate::client::Client;
-use crate::console::Console;
-use crate::missed::UNKNOWN_REGION;
-use crate::render::{Context, TaskRun};
-use crate::tasks::{Event, Outcome, State, TaskId};
+use crate::connection::client::Client;
+use crate::report::render::{Context, TaskRun};
+use crate::run::tasks::{Event, Outcome, State, TaskId};
+use crate::shortfall::missed::UNKNOWN_REGION;
 
 /// A progress bar. It is hidden if it is not wanted, or if standard error is not a terminal.
 pub(super) struct Bar {

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::super::{CommandError, ConnectArgs, FormatArgs, Verdict, conclude};
 use super::TaskSourceArgs;
-use crate::console::Console;
+use crate::cli::console::Console;
 use crate::environment::Environment;
 use crate::one_line;
 use crate::text::{clean, column};

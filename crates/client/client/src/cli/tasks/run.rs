@@ -20,17 +20,18 @@ use super::super::{
 };
 use super::TaskSourceArgs;
 use super::follow::{Bar, Display, report};
+use crate::cli::console::Console;
 use crate::cli::session::Session;
 use crate::cli::view::{Fleet, Replies, View};
-use crate::client::Client;
 use crate::config::Config;
-use crate::console::Console;
+use crate::connection::client::Client;
 use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::job::{Acting, Inputs as JobInputs, Job, Work};
-use crate::limit::Limit;
-use crate::render::TaskReply;
-use crate::tasks::{self, AGENT, Inputs, Noop, Outcome, Run, Task, TaskId, TaskName};
+use crate::report::render::TaskReply;
+use crate::request::limit::Limit;
+use crate::run::tasks;
+use crate::run::tasks::{AGENT, Inputs, Noop, Outcome, Run, Task, TaskId, TaskName};
 
 /// Options of `antiphon tasks run`.
 #[derive(Clone, Debug, Args)]

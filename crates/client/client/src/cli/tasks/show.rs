@@ -10,9 +10,9 @@ use serde_json::Value;
 
 use super::super::{CommandError, ConnectArgs, FormatArgs, Verdict, conclude};
 use super::TaskSourceArgs;
-use crate::console::Console;
+use crate::cli::console::Console;
 use crate::environment::Environment;
-use crate::tasks::{Metadata, Parameter, Task, TaskName};
+use crate::run::tasks::{Metadata, Parameter, Task, TaskName};
 use crate::text::{clean, column};
 
 /// The type of an input that declares none.

@@ -9,7 +9,7 @@ use super::super::{CommandError, ConnectArgs};
 use crate::config::Config;
 use crate::config::tasks::TaskSettings;
 use crate::environment::Environment;
-use crate::tasks::{Modules, Server, Source, SourceError, TlsFiles};
+use crate::run::tasks::{Modules, Server, Source, SourceError, TlsFiles};
 
 /// The Puppet Server that is used if the configuration names none, as in Choria.
 const DEFAULT_SERVER: &str = "https://puppet:8140";

@@ -10,15 +10,16 @@ use super::super::{
     with_client,
 };
 use super::follow::{Bar, Display, report};
+use crate::cli::console::Console;
 use crate::cli::options::ReachArgs;
 use crate::cli::region;
 use crate::cli::session::Session;
-use crate::client::Client;
-use crate::console::Console;
+use crate::connection::client::Client;
 use crate::environment::Environment;
-use crate::reach::Guess;
-use crate::rpc::Recipients;
-use crate::tasks::{self, AGENT, Event, State, TaskId};
+use crate::gateways::Guess;
+use crate::run::rpc::Recipients;
+use crate::run::tasks;
+use crate::run::tasks::{AGENT, Event, State, TaskId};
 
 /// Options of `antiphon tasks status`.
 #[derive(Clone, Debug, Args)]

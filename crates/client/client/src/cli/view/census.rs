@@ -5,19 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use antiphon_wire::Identity;
 
 use crate::cli::discovery::Found;
-use crate::client::Client;
-use crate::grouping::{Blind, Census, Node, Status};
+use crate::connection::client::Client;
+use crate::connection::regions::ReplyOrigin;
 use crate::job::{Gap, Reason, Scope, State};
-use crate::last_lines::LastLines;
-use crate::missed::{MissedInRegion, UNKNOWN_REGION};
-use crate::puppet_run::without_node;
-use crate::regions::ReplyOrigin;
-use crate::render::TaskReply;
-use crate::results::{Results, RpcReply};
-use crate::rollout::ResultKind;
-use crate::rpc::INVALID_REPLY;
-use crate::show_if::{self, Condition, Match};
-use crate::tasks;
+use crate::replies::grouping::{Blind, Census, Node, Status};
+use crate::replies::last_lines::LastLines;
+use crate::replies::puppet_run::without_node;
+use crate::replies::results::{Results, RpcReply};
+use crate::replies::show_if;
+use crate::replies::show_if::{Condition, Match};
+use crate::report::render::TaskReply;
+use crate::run::rollout::ResultKind;
+use crate::run::rpc::INVALID_REPLY;
+use crate::run::tasks;
+use crate::shortfall::missed::{MissedInRegion, UNKNOWN_REGION};
 
 /// All that a command has learned about its nodes, apart from its job.
 pub(in crate::cli) struct Fleet<'a> {

@@ -6,7 +6,7 @@
 use antiphon_reach::{ALL_REGIONS, allows};
 use serde_json::{Map, Value};
 
-use crate::fabric::{Missing, MissingRegion};
+use crate::environment::fabric::{Missing, MissingRegion};
 
 /// The maximum number of regions, and of sources, that are taken from one result. The others are missing
 /// too, but the command fails anyway.

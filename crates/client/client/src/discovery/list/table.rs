@@ -9,7 +9,7 @@ use super::records::{Record, Records, SEPARATORS, before_comment, lines, unquote
 use super::row::{Label, Row, words};
 use super::spellings::abbreviations;
 use super::{ListFormat, NAMES_MAX, Names, Purpose, is_full_name, node, rundeck};
-use crate::filter::{RANGE_ADVICE, is_range};
+use crate::request::filter::{RANGE_ADVICE, is_range};
 
 /// The names that spreadsheets give to a last row with totals.
 const SUMS: [&str; 4] = ["total", "totals", "grand total", "sum"];

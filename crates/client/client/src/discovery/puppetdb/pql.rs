@@ -134,7 +134,7 @@ fn text(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::filter::FilterWords;
+    use crate::request::filter::FilterWords;
 
     fn conditions(words: FilterWords) -> String {
         let filter = words.written(None).unwrap();

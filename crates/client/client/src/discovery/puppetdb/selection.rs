@@ -10,7 +10,7 @@ use antiphon_wire::Filter;
 use serde_json::{Map, Value};
 
 use super::{FilterProblem, NamedRow};
-use crate::filter::exact;
+use crate::request::filter::exact;
 
 /// The column with all facts.
 const FACTS: &str = "facts";

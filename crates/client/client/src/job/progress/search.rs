@@ -8,7 +8,7 @@ use super::Progress;
 use crate::job::record::{NODES_MAX, Record};
 use crate::job::scope::{Coverage, Gap, Scope};
 use crate::job::state::{Reason, State};
-use crate::missed::Missed;
+use crate::shortfall::missed::Missed;
 
 /// Limit on the nodes of a job up to which it stores the names from regions' lists. Beyond it, a region
 /// counts with their number, so that invented names cannot make a command fail.

@@ -4,7 +4,7 @@ use super::search::LISTED_MAX;
 use super::*;
 use crate::job::record::Label;
 use crate::job::{Coverage, Gap, Reason};
-use crate::missed::{Missed, MissedInRegion};
+use crate::shortfall::missed::{Missed, MissedInRegion};
 
 impl<'a> Search<'a> {
     /// Returns a search without conditions, which does not report the regions that it has reached.

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use antiphon_client::playbook::{Driver, Event, News, Question, Run, Watcher};
+use antiphon_client::run::playbook::{Driver, Event, News, Question, Run, Watcher};
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use antiphon_broker::MemoryBroker;
 use antiphon_client::Client;
-use antiphon_client::playbook::{Event, News, Question, Run, Watcher};
+use antiphon_client::run::playbook::{Event, News, Question, Run, Watcher};
 
 use super::*;
 use crate::playbook::Stage;

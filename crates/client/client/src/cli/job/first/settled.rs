@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use antiphon_output::{human, quoted};
 
+use crate::cli::console::Console;
 use crate::cli::playbook::holds_nodes;
-use crate::console::Console;
 use crate::environment::Environment;
 use crate::job::{Content, JobError, JobName, Progress, Scope, State, format_rfc3339, now_ms};
 

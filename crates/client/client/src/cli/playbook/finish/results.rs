@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use antiphon_playbook::{HERE, NodeProgress, Steps};
 use antiphon_wire::Identity;
 
+use crate::environment::program::without_standard_output;
 use crate::job::{NodeResult, State};
-use crate::playbook::{self, Answered, Playbook, Purpose, Report, Work};
-use crate::program::without_standard_output;
-use crate::puppet_run::FailureDetails;
-use crate::tasks::UNREPORTED;
+use crate::replies::puppet_run::FailureDetails;
+use crate::run::playbook;
+use crate::run::playbook::{Answered, Playbook, Purpose, Report, Work};
+use crate::run::tasks::UNREPORTED;
 
 /// The results of the nodes of a run that has ended.
 pub(super) struct Results<'a> {

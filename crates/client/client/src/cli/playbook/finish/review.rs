@@ -11,7 +11,7 @@ use super::results::Results;
 use crate::cli::playbook::resume::{report, stored_playbook};
 use crate::environment::Environment;
 use crate::job::{Content, Job, JobError, NotUndone, Progress, Review, State as NodeState};
-use crate::playbook::{Name, Playbook, Purpose, Report, State, Store};
+use crate::run::playbook::{Name, Playbook, Purpose, Report, State, Store};
 
 /// Steps, each with one of its nodes.
 type Steps = BTreeSet<(String, Name)>;

@@ -6,17 +6,17 @@ use std::time::SystemTime;
 use antiphon_wire::Identity;
 
 use crate::cli::job::ChosenNodes;
-use crate::cli::reach::Purpose;
+use crate::cli::judgement::Purpose;
 use crate::cli::req::ReqArgs;
 use crate::cli::req::print::Report;
 use crate::cli::req::run::Plan;
 use crate::cli::session::Session;
 use crate::cli::view::View;
 use crate::cli::{CommandError, Verdict};
-use crate::client::Client;
+use crate::connection::client::Client;
 use crate::job::Job;
-use crate::results::Results;
-use crate::rollout::{End, FollowedWork, NodeResults, Window, WorkResult};
+use crate::replies::results::Results;
+use crate::run::rollout::{End, FollowedWork, NodeResults, Window, WorkResult};
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a warning.

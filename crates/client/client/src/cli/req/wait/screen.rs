@@ -11,11 +11,11 @@ use antiphon_wire::Identity;
 use indicatif::ProgressBar;
 use tokio::time::Instant;
 
+use crate::cli::console::Console;
 use crate::cli::progress::new_bar;
-use crate::console::Console;
-use crate::last_lines::LastLines;
-use crate::render::wording_of_message;
-use crate::rollout::{Change, Driver, SILENCE_MAX, Step, Tally, Window, WorkResult};
+use crate::replies::last_lines::LastLines;
+use crate::report::render::wording_of_message;
+use crate::run::rollout::{Change, Driver, SILENCE_MAX, Step, Tally, Window, WorkResult};
 use crate::text::{message_line, some_nodes};
 
 /// The number of failures that are printed as they happen. The output at the end lists all of them.

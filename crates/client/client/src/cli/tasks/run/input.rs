@@ -9,8 +9,8 @@ use antiphon_text::{
 use serde_json::{Map, Value};
 
 use super::super::super::CommandError;
-use crate::ddl::InputError;
-use crate::tasks::Task;
+use crate::request::ddl::InputError;
+use crate::run::tasks::Task;
 
 /// The limits on a YAML file, whose aliases can multiply its size. Nodes accept far fewer values.
 const YAML_LIMITS: YamlLimits = YamlLimits { items: 250_000, maps: 100_000 };

@@ -7,7 +7,8 @@ use antiphon_wire::Identity;
 use crate::cli::CommandError;
 use crate::cli::session::Session;
 use crate::job::{Job, NodeResult, State};
-use crate::tasks::{self, Event, Outcome, Run, TaskId};
+use crate::run::tasks;
+use crate::run::tasks::{Event, Outcome, Run, TaskId};
 use crate::text::some_nodes;
 
 /// The maximum number of different refusals to print for one task.

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 use crate::discovery::inventory::{self, Validation};
-use crate::filter::FilterWords;
+use crate::request::filter::FilterWords;
 
 type Fleet = BTreeMap<String, Value>;
 

@@ -1,0 +1,101 @@
+//! Holds back batches for a region that is lost during a job.
+//!
+//! Gateways would drop such a batch. Its nodes would then look like those that have acted without
+//! answering, and could never be asked again.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use antiphon_wire::reach::Intent;
+use antiphon_wire::{Collective, Identity};
+use tokio::time::{Instant, sleep};
+
+use super::{Finding, Silence, about_routes};
+use crate::connection::ConnectionEvent;
+use crate::connection::client::{Client, ExchangeError};
+use crate::discovery::ANSWERS_MAX;
+use crate::text::clean_line;
+
+/// The time for which a batch waits for a region that has just been lost, because its gateway may
+/// restart, or its link may recover.
+const RETURN_WAIT: Duration = Duration::from_secs(10);
+/// The pause between two questions during that time.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// The routes for the batches of one action.
+pub(crate) struct RouteWatch<'a> {
+    collective: &'a Collective,
+    agent: &'a str,
+    action: &'a str,
+    /// The regions whose wait has timed out, and that have not returned since.
+    lost: BTreeSet<String>,
+    /// The regions among these that the user does not know of yet.
+    unreported: Vec<String>,
+}
+
+impl<'a> RouteWatch<'a> {
+    pub(crate) fn new(collective: &'a Collective, agent: &'a str, action: &'a str) -> Self {
+        Self { collective, agent, action, lost: BTreeSet::new(), unreported: Vec::new() }
+    }
+
+    /// Returns the nodes of a batch to whose regions there is a route. Adds late replies to `deferred`,
+    /// and drops those beyond [`ANSWERS_MAX`].
+    pub(crate) async fn routable(
+        &mut self,
+        batch: &[Identity],
+        client: &mut Client,
+        deferred: &mut VecDeque<ConnectionEvent>,
+    ) -> Result<Vec<Identity>, ExchangeError> {
+        let regions = batch.iter().filter_map(|node| client.region(node.as_str()));
+        let regions: BTreeSet<String> = regions.map(str::to_owned).collect();
+        let end = Instant::now() + RETURN_WAIT;
+        let mut lost = self.without_route(&regions, client, deferred).await?;
+        while !lost.is_subset(&self.lost) && Instant::now() < end && !client.stop.is_cancelled() {
+            sleep(PAUSE).await;
+            lost = self.without_route(&regions, client, deferred).await?;
+        }
+        self.unreported.extend(lost.difference(&self.lost).cloned());
+        self.lost.retain(|region| !regions.contains(region));
+        self.lost.extend(lost.iter().cloned());
+        let is_lost =
+            |node: &Identity| client.region(node.as_str()).is_some_and(|it| lost.contains(it));
+        Ok(batch.iter().filter(|node| !is_lost(node)).cloned().collect())
+    }
+
+    /// Returns a warning for each region that was lost since the last call.
+    pub(crate) fn take_warnings(&mut self) -> impl Iterator<Item = String> {
+        self.unreported.drain(..).map(|region| {
+            let region = clean_line(&region);
+            format!("there is no route to region {region}: the request is not sent to its remaining nodes; finish the job when the region is back")
+        })
+    }
+
+    async fn without_route(
+        &self,
+        regions: &BTreeSet<String>,
+        client: &mut Client,
+        deferred: &mut VecDeque<ConnectionEvent>,
+    ) -> Result<BTreeSet<String>, ExchangeError> {
+        if regions.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let intent = Intent {
+            caller: client.signer().caller().to_string(),
+            agent: self.agent.to_owned(),
+            action: Some(self.action.to_owned()),
+        };
+        let mut defer = |event| {
+            if deferred.len() < ANSWERS_MAX {
+                deferred.push_back(event);
+            }
+        };
+        Ok(match about_routes(client, intent, self.collective, &mut defer).await? {
+            Finding::Judged(routes) if routes.has_obstacle() => regions - &routes.open_regions(),
+            // The gateways of the client's own region have answered before, and are gone.
+            Finding::Unanswered(Silence::NoSubscriber) if client.gateway_region.is_some() => {
+                regions.clone()
+            }
+            Finding::Judged(_) | Finding::Unanswered(_) | Finding::Unneeded => BTreeSet::new(),
+        })
+    }
+}
