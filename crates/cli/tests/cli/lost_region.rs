@@ -7,7 +7,7 @@ use antiphon_cli::{
     simulation::snapshot::SimulatedFabric,
     source::{
         archive::Archive,
-        reach::{assess, question},
+        predicted_gaps::{assess, question},
     },
 };
 use antiphon_client::ReachQuery;
