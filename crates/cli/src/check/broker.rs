@@ -157,7 +157,7 @@ pub(super) const CHECKS: &[Check] = &[
                   broker disconnects it after a few minutes.",
         next: Advice::hint(
             "kill the gateway's process if it hangs, start its machine, or restart the server that \
-             it used; then repeat the commands that ended in doubt",
+             it used; then continue the jobs that ended in doubt",
         ),
         test: Test::Running(dead_connections),
     },
