@@ -6,8 +6,7 @@ use std::{fs, io, path::PathBuf};
 use super::{DemoError, Stage, say};
 use crate::node_config::PUPPET_ERROR;
 
-const ROLLOUT: &str =
-    "req puppet runonce -C roles::web --wait --batch 5 --stop-at 0 --job deploy-4f2a";
+const ROLLOUT: &str = "req puppet runonce -C roles::web --batch 5 --stop-at 0 --job deploy-4f2a";
 /// The number of nodes that run Puppet at a time.
 const BATCH: usize = 5;
 /// The number of nodes with the class `roles::web`.
