@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 
-use antiphon_tests::{metadata, normal_tree};
+use antiphon_tests::{metadata, normal_tree, workspace_root};
 use cargo_metadata::DependencyKind;
 use toml::Table;
 
@@ -13,12 +13,26 @@ mod parts;
 mod rooms;
 mod tiers;
 
+/// The folders in `crates`, and the other folders whose crates each may depend on.
+///
+/// `fabric`, `client` and `node` do not use each other. That proves that the fabric works with nodes and
+/// clients that do not know of it.
+const GROUPS: &[(&str, &[&str])] = &[
+    ("cli", &["fabric", "client", "node", "common", "support", "lab"]),
+    ("fabric", &["common", "support"]),
+    ("client", &["common", "support"]),
+    ("node", &["common", "support"]),
+    ("common", &["support"]),
+    ("support", &[]),
+    ("lab", &["common", "support"]),
+    ("testing", &["fabric", "client", "common", "lab"]),
+];
+
 /// The crates of the workspace, and the workspace crates that each may depend on. Add a new crate
 /// or dependency here and to `ARCHITECTURE.md`, with a reason.
 ///
 /// `cli` and `tests` may use everything. The adapters `broker` and `identity` know neither each other
-/// nor the core: the programs that use them translate between them. `node` and `client` know nothing of
-/// the fabric, which proves that it works with nodes and clients that do not know of it.
+/// nor the core: the programs that use them translate between them.
 const ARROWS: &[(&str, &[&str])] = &[
     ("wire", &[]),
     ("core", &["wire"]),
@@ -222,14 +236,21 @@ fn pure_crates_reach_no_clock_no_randomness_and_no_socket() {
 }
 
 #[test]
-fn nodes_and_clients_reach_nothing_of_the_fabric() {
-    for name in ["node", "client"] {
-        let tree = normal_tree(&format!("antiphon-{name}"));
-        for fabric in ["core", "proto", "gateway", "sim"] {
-            let found = tree.contains(&format!("antiphon-{fabric}"));
-            assert!(!found, "antiphon-{name} reaches antiphon-{fabric}");
-        }
+fn groups_depend_on_each_other_only_as_designed() {
+    let allowed: BTreeMap<_, _> = GROUPS.iter().copied().collect();
+    let arrows = arrows();
+    let groups: BTreeMap<_, _> = arrows.keys().map(|name| (name, group_of(name))).collect();
+    let mut wrong = Vec::new();
+    for (from, targets) in &arrows {
+        let Some(group) = groups[from].as_deref() else { continue };
+        let used = allowed.get(group).unwrap_or_else(|| panic!("{group} is not in the table"));
+        let is_allowed = |other: &str| other == group || used.contains(&other);
+        let more = targets.iter().filter(|to| !groups[to].as_deref().is_some_and(is_allowed));
+        wrong.extend(more.map(|to| format!("{from} in {group} must not depend on {to}")));
     }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+    let found: BTreeSet<_> = groups.values().flatten().map(String::as_str).collect();
+    assert_eq!(found, allowed.into_keys().collect());
 }
 
 #[test]
@@ -279,6 +300,13 @@ fn folder_of(name: &str) -> PathBuf {
     let package = metadata.workspace_packages().into_iter().find(|it| short(&it.name) == name);
     let manifest = &package.unwrap_or_else(|| panic!("{name} is not a crate")).manifest_path;
     manifest.parent().expect("a manifest is in a folder").into()
+}
+
+/// Returns the folder in `crates` that contains a crate. `bench` and `tests` have none.
+fn group_of(name: &str) -> Option<String> {
+    let folder = folder_of(name);
+    let group = folder.strip_prefix(workspace_root().join("crates")).ok()?.iter().next()?;
+    Some(group.to_string_lossy().into_owned())
 }
 
 fn short(package: &str) -> String {
