@@ -1,4 +1,4 @@
-//! What the regions' lists know of one node. `explain` and `trace` begin with it.
+//! Shows a node's entry in the regions' node lists. `explain` and `trace` begin with it.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -86,7 +86,7 @@ fn has_stopped(node: &NodeView) -> bool {
     notice.is_some_and(|notice| notice.kind == NoticeKind::Stopped)
 }
 
-/// What the regions' lists know of a node.
+/// A node's entry in the regions' node lists.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "NodeWhereabouts")]
 pub(super) struct Entry<'a> {

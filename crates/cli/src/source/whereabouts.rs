@@ -1,4 +1,4 @@
-//! What the regions' lists know of one node.
+//! Looks up one node in the regions' node lists.
 
 use std::{collections::BTreeSet, time::Duration};
 

@@ -52,7 +52,7 @@ pub struct Document<'a> {
     checks: Vec<Check<'a>>,
     /// All regions, with the decision for each.
     candidates: Vec<Candidate<'a>>,
-    /// What the regions' lists know of the node. Left out unless the argument is a node's name.
+    /// The node's entry in the regions' node lists. Left out unless the argument is a node's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("$comment" = "since 0.11.0"))]
     node: Option<whereabouts::Entry<'a>>,

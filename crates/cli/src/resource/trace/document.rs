@@ -23,7 +23,7 @@ pub struct Document<'a> {
     traces: Vec<Probe<'a>>,
     /// The discovery ping of --deliver; null without this option.
     delivery: Option<Ping<'a>>,
-    /// What the regions' lists know of the node. Left out unless the argument is a node's name.
+    /// The node's entry in the regions' node lists. Left out unless the argument is a node's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("$comment" = "since 0.11.0"))]
     node: Option<whereabouts::Entry<'a>>,

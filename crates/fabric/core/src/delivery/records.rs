@@ -183,7 +183,7 @@ pub(crate) struct RequestMessage<'a> {
     pub(crate) proof: CallerProof,
 }
 
-/// What hints showed about a message at the time of the decision.
+/// The findings of hints about a message at the time of the decision.
 #[derive(Debug)]
 pub(crate) struct HintedMessage {
     /// True if the complete hints of our region do not list the message's node.
