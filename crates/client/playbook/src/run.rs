@@ -71,6 +71,8 @@ pub struct Run {
     /// The nodes that failed, with the reason. Further steps skip them. At most all nodes of the
     /// run.
     failed: BTreeMap<Name, String>,
+    /// The step that each of these nodes has failed.
+    failed_steps: BTreeMap<Name, Name>,
     /// The nodes that were offline before any step had touched them. Further steps skip them.
     missed: BTreeSet<Name>,
     /// The nodes that a step may have changed, with the latest such step.
@@ -151,6 +153,7 @@ impl Run {
             stack: Vec::new(),
             active: None,
             failed: BTreeMap::new(),
+            failed_steps: BTreeMap::new(),
             missed: BTreeSet::new(),
             touched: BTreeMap::new(),
             cut_short: BTreeSet::new(),
@@ -251,6 +254,11 @@ impl Run {
     /// Returns true if the run has ended.
     pub fn is_done(&self) -> bool {
         self.phase == Phase::Done
+    }
+
+    /// Returns the step that each failed node has failed, with its outer steps.
+    pub fn failed_steps(&self) -> &BTreeMap<Name, Name> {
+        &self.failed_steps
     }
 
     /// Returns true if a rollout has continued without a node on which Puppet is disabled. Unlike the

@@ -4,7 +4,7 @@
 
 use antiphon_wire::Identity;
 
-use super::{Job, MajorityRule, Progress, State, StopAt, StopRule};
+use super::{Job, MajorityRule, Remark, State, StopAt, StopRule};
 use crate::request::limit::{Limit, Pick};
 
 /// The values of these options.
@@ -18,17 +18,6 @@ pub(super) struct Brakes {
     /// The number of nodes in trouble that do not count, because an earlier command has asked them, and
     /// the job has no name.
     ignored_failures: usize,
-}
-
-impl Progress {
-    /// The message of a node whose Puppet run has not asked for a catalog. Stored jobs are recognised by it.
-    pub(crate) const CACHED_CATALOG: &str = "Puppet applied its cached catalog, because of the node's puppet.conf. The input use_cached_catalog=false fetches a new one, and use_cached_catalog=true accepts the cached one";
-
-    /// Returns the number of nodes that have failed only for that reason.
-    pub(crate) fn cached(&self) -> usize {
-        let nodes = self.messages.nodes_with(|message| message == Self::CACHED_CATALOG);
-        nodes.filter(|node| self.state(node) == Some(State::Failed)).count()
-    }
 }
 
 impl Job {
@@ -99,9 +88,7 @@ impl Job {
     /// Returns the number of failed nodes that count as successes without `--stop-at`, because they have
     /// refused the action only for being in the desired state.
     fn already_so(&self) -> usize {
-        let Some(rules) = self.majority_rule().and_then(|rule| rule.action) else { return 0 };
-        let nodes = self.progress.messages.nodes_with(|message| rules.reports_already_so(message));
-        nodes.filter(|node| self.progress.state(node) == Some(State::Failed)).count()
+        self.majority_rule().map_or(0, |_| self.progress.nodes_with(Remark::AlreadySo).count())
     }
 
     /// Returns true if `--limit` keeps the job from asking any node that it has not asked before.

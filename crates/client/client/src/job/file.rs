@@ -260,8 +260,12 @@ fn line(value: &impl Serialize) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use antiphon_playbook::Rules;
+    use serde_json::{Value, json};
+
     use super::*;
-    use crate::job::State;
+    use crate::job::selection::Selection;
+    use crate::job::{Remark, State};
 
     const HEADER: &str = "{\"schema\":\"antiphon.job.v1\",\"action\":\"req a b\"}\n";
     const RECORDS: &str = "{\"asked\":[\"n1\",\"n2\",\"n3\"]}\n{\"done\":[\"n1\"]}\n\
@@ -278,6 +282,45 @@ mod tests {
             let states = ["n1", "n2", "n3"].map(|node| progress.state(&node.parse().unwrap()));
             assert_eq!(states, [State::Done, State::Missed, State::Silent].map(Some));
         }
+    }
+
+    #[test]
+    fn remarks_come_from_messages_only_in_files_before_0_11() {
+        let cached = "Puppet applied its cached catalog, because of the node's puppet.conf. The input use_cached_catalog=false fetches a new one, and use_cached_catalog=true accepts the cached one";
+        let message = |node, text| json!({"message": {"text": text, "nodes": [node]}});
+        let records = [
+            json!({"done": ["unsure"]}),
+            json!({"failed": ["cached", "locked", "broken"]}),
+            message("unsure", "unconfirmed; from a later run"),
+            message("cached", cached),
+            message("locked", "Could not disable Puppet: Already disabled"),
+            message("broken", "unconfirmed"),
+        ];
+        let remarked = |revision: Value| {
+            let header = json!({
+                "schema": "antiphon.job.v3", "action": "req puppet runonce", "revision": revision,
+                "selection": Selection::default(), "inputs": {"salt": "", "hmac_sha256": ""},
+                "user": {"account": ""}, "begun_ms": 0, "lifetime_ms": 0,
+            });
+            let file: Vec<_> = [&header].into_iter().chain(&records).flat_map(line).collect();
+            let progress = parse(file.as_slice()).unwrap().0.progress;
+            [Remark::Unconfirmed, Remark::CachedCatalog, Remark::PuppetLocked].map(|remark| {
+                progress.nodes_with(remark).map(|node| node.as_str()).collect::<String>()
+            })
+        };
+
+        assert_eq!(remarked(Value::Null), ["unsure", "cached", "locked"]);
+        assert_eq!(remarked(json!(Rules::default().revision)), ["", "", ""]);
+    }
+
+    #[test]
+    fn remark_survives_a_copy_and_ends_with_the_next_state() {
+        let failed = r#"{"failed":["n1"]}{"remarked":{"remark":"cached_catalog","nodes":["n1"]}}"#;
+        let copy: Vec<_> = parsed(failed).unwrap().records().iter().flat_map(line).collect();
+        let copy = String::from_utf8(copy).unwrap();
+
+        assert_eq!(parsed(&copy).unwrap().cached(), 1);
+        assert_eq!(parsed(&format!(r#"{copy}{{"retried":["n1"]}}"#)).unwrap().cached(), 0);
     }
 
     #[test]

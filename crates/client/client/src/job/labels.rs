@@ -16,13 +16,6 @@ impl Labels {
         self.0.get(node).map(|text| &**text)
     }
 
-    pub(super) fn nodes_with(
-        &self,
-        is_wanted: impl Fn(&str) -> bool,
-    ) -> impl Iterator<Item = &Identity> {
-        self.0.iter().filter(move |(_, text)| is_wanted(text)).map(|(node, _)| node)
-    }
-
     /// Groups nodes by their text. Nodes without one are under `None`.
     pub(crate) fn group<'a>(
         &'a self,

@@ -16,6 +16,7 @@ use super::inheritance::Inheritance;
 use super::labels::Labels;
 use super::nodes::{Nodes, Past};
 use super::record::{Hold, Names, NeededList, Record};
+use super::remark::{self, Remark};
 use super::scope::Scope;
 use super::starts::{self, Start};
 use super::state::{NodeCounts, State};
@@ -34,6 +35,7 @@ pub(crate) struct Progress {
     pub(crate) messages: Labels,
     /// The lines that explain failures beyond their messages.
     pub(crate) details: Labels,
+    pub(super) remarks: BTreeMap<Identity, Remark>,
     /// The ids of the tasks that have failed, or whose results are not known.
     pub(crate) tasks: Labels,
     /// The starts of the silent and running nodes whose work `--wait` follows.
@@ -128,6 +130,10 @@ impl Progress {
             }
             Record::Message(label) => self.messages.set(label, is_known),
             Record::Details(label) => self.details.set(label, is_known),
+            Record::Remarked { remark, nodes: Names(nodes) } => {
+                let known = nodes.iter().filter(|node| is_known(node));
+                self.remarks.extend(known.map(|node| (node.clone(), *remark)));
+            }
             Record::Task(label) => self.tasks.set(label, is_known),
             Record::Located(label) => self.regions.set(label, is_known),
             Record::Regions(changes) => self.scope.apply(changes),
@@ -168,6 +174,7 @@ impl Progress {
     fn on_new_state(&mut self, node: &Identity, state: State) {
         self.messages.remove(node);
         self.details.remove(node);
+        self.remarks.remove(node);
         if !matches!(state, State::Running | State::Silent | State::Failed) {
             self.tasks.remove(node);
         }
@@ -197,6 +204,7 @@ impl Progress {
         records.extend(self.inheritance.as_ref().map(Inheritance::record));
         records.extend(self.messages.to_labels().map(Record::Message));
         records.extend(self.details.to_labels().map(Record::Details));
+        records.extend(remark::records(&self.remarks));
         records.extend(self.tasks.to_labels().map(Record::Task));
         records.extend(starts::records(&self.starts));
         records.extend(self.regions.to_labels().map(Record::Located));

@@ -8,6 +8,7 @@ use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::inheritance::Origin;
+use super::remark::Remark;
 use super::scope::Gap;
 use super::starts::Start;
 use super::state::{NodeCounts, Reason, State};
@@ -56,6 +57,11 @@ pub(super) enum Record {
     Message(Label),
     /// The lines that explain a failure beyond its message, such as further failed resources. It is untrusted text.
     Details(Label),
+    /// A fact that decides how the results of nodes count.
+    Remarked {
+        remark: Remark,
+        nodes: Names,
+    },
     /// The id of the task that silent, running or failed nodes have got.
     Task(Label),
     /// The start of the work that `--wait` follows on silent or running nodes.
@@ -177,6 +183,7 @@ impl Record {
             | Self::Inherited { .. }
             | Self::Message(_)
             | Self::Details(_)
+            | Self::Remarked { .. }
             | Self::Task(_)
             | Self::Started { .. }
             | Self::Located(_)

@@ -6,8 +6,9 @@ use std::time::Duration;
 use antiphon_wire::{Identity, RequestId};
 
 use super::record::{Hold, Label, Names, Record};
+use super::remark::{self, Remark};
 use super::starts::{self, Start};
-use super::{Job, JobError, Progress, Review, State, is_askable, millis, now_ms};
+use super::{Job, JobError, Review, State, is_askable, millis, now_ms};
 use crate::text::{cut_middle, message_line};
 
 /// The number of characters that are stored from the start of a long message.
@@ -38,6 +39,7 @@ pub(crate) struct NodeResult {
     pub(crate) state: State,
     /// The reason for a failure, without secrets. Empty if no reason was given.
     pub(crate) message: String,
+    pub(crate) remark: Option<Remark>,
 }
 
 /// The results that are not in the file yet. Limit: the nodes of the job.
@@ -48,12 +50,23 @@ pub(super) struct Unsaved {
     disabled: BTreeSet<Identity>,
     messages: BTreeMap<Identity, String>,
     details: BTreeMap<Identity, String>,
+    remarks: BTreeMap<Identity, Remark>,
     pub(super) starts: BTreeMap<Identity, Start>,
+}
+
+impl NodeResult {
+    pub(crate) fn new(state: State, message: impl Into<String>) -> Self {
+        Self { state, message: message.into(), remark: None }
+    }
+
+    pub(crate) fn with_remark(self, remark: Option<Remark>) -> Self {
+        Self { remark, ..self }
+    }
 }
 
 impl From<State> for NodeResult {
     fn from(state: State) -> Self {
-        Self { state, message: String::new() }
+        Self::new(state, "")
     }
 }
 
@@ -66,6 +79,7 @@ impl Unsaved {
         if !self.disabled.is_empty() {
             records.push(Record::Disabled(Names(self.disabled.iter().cloned().collect())));
         }
+        records.extend(remark::records(&self.remarks));
         let messages = self.messages.iter().map(|(node, text)| (node, text.as_str()));
         records.extend(Label::for_all(messages).map(Record::Message));
         let details = self.details.iter().map(|(node, text)| (node, text.as_str()));
@@ -75,6 +89,7 @@ impl Unsaved {
 
     pub(super) fn set_disabled(&mut self, node: &Identity) {
         self.states.remove(node);
+        self.remarks.remove(node);
         self.disabled.insert(node.clone());
     }
 }
@@ -159,10 +174,7 @@ impl Job {
         let is_new = self.progress.messages.of(node) != text.as_deref();
         if is_new && self.current.contains(node) && self.progress.state(node) == Some(State::Missed)
         {
-            self.note(
-                node.clone(),
-                NodeResult { state: State::Missed, message: message.to_owned() },
-            );
+            self.note(node.clone(), NodeResult::new(State::Missed, message));
         }
     }
 
@@ -211,7 +223,8 @@ impl Job {
         let reserved: Vec<_> = reserved.filter(|it| self.current.contains(*it)).cloned().collect();
         let mut results = Unsaved::default();
         for node in reserved {
-            let NodeResult { state, message } = result(&node);
+            let NodeResult { state, message, remark } = result(&node);
+            results.remarks.extend(remark.map(|remark| (node.clone(), remark)));
             results.messages.extend(self.shorten(&message).map(|text| (node.clone(), text)));
             results.states.insert(node, state);
         }
@@ -237,9 +250,15 @@ impl Job {
         ))
     }
 
-    pub(super) fn note(&mut self, node: Identity, NodeResult { state, message }: NodeResult) {
+    pub(super) fn note(&mut self, node: Identity, result: NodeResult) {
+        let NodeResult { state, message, remark } = result;
         self.progress.apply(&Record::of(state, vec![node.clone()]));
         self.note_message(&node, &message);
+        self.unsaved.remarks.remove(&node);
+        if let Some(remark) = remark {
+            self.progress.apply(&Record::Remarked { remark, nodes: Names(vec![node.clone()]) });
+            self.unsaved.remarks.insert(node.clone(), remark);
+        }
         self.unsaved.states.insert(node, state);
     }
 
@@ -269,9 +288,7 @@ impl Job {
     /// Returns a message as it is stored. Returns `None` if it is empty, or if there are too many.
     fn shorten(&mut self, message: &str) -> Option<String> {
         let text = cut_middle(message_line(message).trim(), START_CHARS, END_CHARS);
-        // That mark decides the exit code, so the limit must not drop it.
-        let has_room = self.messages.len() < MESSAGES_MAX || text == Progress::UNCONFIRMED;
-        if !text.is_empty() && has_room {
+        if !text.is_empty() && self.messages.len() < MESSAGES_MAX {
             self.messages.insert(text.clone());
         }
         self.messages.contains(&text).then_some(text)

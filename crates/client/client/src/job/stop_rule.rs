@@ -1,10 +1,10 @@
 //! The rules by which failures stop a job. Pure.
 //!
-//! With `--stop-at`, the user says how many nodes may fail. Without it, batches would carry a change that fails
+//! With `--stop-at`, the user sets how many nodes may fail. Without it, batches would carry a change that fails
 //! everywhere to every node. So they stop by default once the failures outnumber the successes, and number at
 //! least one batch and at least three. A few broken nodes in a healthy fleet hardly ever cause that.
 
-use antiphon_playbook::{ActionRules, Count};
+use antiphon_playbook::Count;
 
 /// The fewest failures that stop a job without `--stop-at`, however small its batches are.
 const MAJORITY_MIN: usize = 3;
@@ -23,8 +23,6 @@ pub(crate) enum StopRule {
 #[derive(Clone, Debug)]
 pub(crate) struct MajorityRule {
     pub(crate) batch: Count,
-    /// The rules of the action, which recognise a node that was in the desired state already.
-    pub(crate) action: Option<&'static ActionRules>,
     /// The command's arguments, for the command that continues the job. Empty if they are secret, or
     /// not enough to repeat it.
     pub(crate) arguments: Vec<String>,

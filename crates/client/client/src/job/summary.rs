@@ -180,6 +180,11 @@ impl JobSummary {
         &self.breakdown.open_regions
     }
 
+    /// Returns true if a region is open because no search has reached it, and the gateways still expect it.
+    pub(crate) fn has_not_reached(&self, region: &str) -> bool {
+        self.regions.iter().flatten().any(|open| *open == OpenRegion::new(region, Gap::Unreached))
+    }
+
     /// Returns the numbers of the nodes that have got the request and keep the job open, such as `2 failed`.
     pub(crate) fn troubled_nodes(&self) -> Vec<String> {
         let NodeCounts { failed, silent, running, .. } = self.counts;

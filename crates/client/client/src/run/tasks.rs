@@ -31,12 +31,12 @@ pub use antiphon_puppet::{Modules, TlsFiles};
 pub(crate) use follow::look_at;
 pub(crate) use follow::{follow, look};
 pub(crate) use id::TaskId;
-pub(crate) use outcome::UNREPORTED;
 pub use outcome::{Outcome, State};
+pub(crate) use outcome::{ResultGap, UNREPORTED};
 pub use request::Run;
+pub(crate) use run::secrets;
 pub use run::{Event, run};
 pub(crate) use run::{TaskError, run_in_batches, start_all};
-pub(crate) use run::{is_unasked, secrets};
 pub use source::Source;
 pub(crate) use source::SourceError;
 

@@ -234,8 +234,10 @@ impl Run {
 
     /// Removes nodes from the run, because they have failed a step.
     pub(super) fn fail_nodes(&mut self, failed: &BTreeMap<Name, String>, path: &str) {
+        let step = Name::from(path);
         for (node, why) in failed {
             self.board.fail(node, why);
+            self.failed_steps.entry(node.clone()).or_insert_with(|| step.clone());
             self.failed.entry(node.clone()).or_insert_with(|| format!("{path}: {why}"));
         }
     }

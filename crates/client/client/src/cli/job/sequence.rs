@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use antiphon_errors::Exit;
-use antiphon_playbook::{ActionRules, Count};
+use antiphon_playbook::Count;
 use antiphon_wire::Identity;
 
 use super::search::select;
@@ -35,8 +35,6 @@ pub(in crate::cli) struct JobRunPlan<'a> {
     pub(in crate::cli) stop_at: Option<Count>,
     /// True if batches stop without `--stop-at`, once most nodes have failed.
     pub(in crate::cli) stops_by_default: bool,
-    /// The rules of the action. `None` for a task.
-    pub(in crate::cli) rules: Option<&'static ActionRules>,
     pub(in crate::cli) acting: Acting,
     /// True if a job without a name is stored before its first request.
     pub(in crate::cli) is_stored: bool,
@@ -198,7 +196,7 @@ impl JobRunPlan<'_> {
         };
         let settings = settings.filter(is_repeatable).filter(|_| !self.work.has_secrets);
         let arguments = settings.map(|settings| settings.arguments.clone()).unwrap_or_default();
-        StopRule::Majority(MajorityRule { batch, action: self.rules, arguments })
+        StopRule::Majority(MajorityRule { batch, arguments })
     }
 }
 

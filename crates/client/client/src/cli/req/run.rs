@@ -164,7 +164,6 @@ impl ReqArgs {
             limit: plan.limit,
             stop_at,
             stops_by_default: self.stops_by_default(plan),
-            rules: Some(self.rules()),
             acting: if plan.wait.is_some() { Acting::Followed(None) } else { Acting::Action },
             is_stored: self.agent != UNSTORED_AGENT,
             is_harmless: changes_nothing(&self.agent, &self.action),

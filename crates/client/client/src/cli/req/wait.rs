@@ -16,7 +16,7 @@ use crate::cli::job::ChosenNodes;
 use crate::cli::session::Session;
 use crate::cli::{CommandError, Verdict};
 use crate::connection::client::Client;
-use crate::job::{Job, JobError, JobSettings, NodeResult, State, StopAt, Work};
+use crate::job::{Job, JobError, JobSettings, NodeResult, Remark, State, StopAt, Work};
 use crate::replies::last_lines::LastLines;
 use crate::replies::puppet_run::FailureDetails;
 use crate::run::rollout::{
@@ -173,7 +173,7 @@ fn earlier_starts(job: &mut Job) -> Vec<EarlierStart> {
 fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobError> {
     let mut freed = 0;
     for (node, change) in changes {
-        let (state, message) = match change {
+        let node_result = match change {
             Change::Running(acceptance) => {
                 job.set_running(node, acceptance.clone());
                 continue;
@@ -187,7 +187,7 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobErro
                 freed += usize::from(!job.progress().was_asked(node));
                 continue;
             }
-            Change::Busy => (State::Missed, "another Puppet run was in progress".to_owned()),
+            Change::Busy => NodeResult::new(State::Missed, "another Puppet run was in progress"),
             Change::Result(result) => match result.kind {
                 ResultKind::Disabled => {
                     job.set_disabled(node, format!("not run: {}", result.message));
@@ -197,18 +197,23 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobErro
                 ResultKind::Changed
                 | ResultKind::Unchanged
                 | ResultKind::Pending
-                | ResultKind::Succeeded => (State::Done, result.note().to_owned()),
+                | ResultKind::Succeeded => NodeResult::new(State::Done, result.note())
+                    .with_remark(result.is_unconfirmed().then_some(Remark::Unconfirmed)),
                 ResultKind::Failed | ResultKind::CachedCatalog => {
                     let last_lines = LastLines::of(node.as_str(), &result.outputs);
-                    (State::Failed, last_lines.stored_with(&result.message))
+                    let is_cached = result.kind == ResultKind::CachedCatalog;
+                    NodeResult::new(State::Failed, last_lines.stored_with(&result.message))
+                        .with_remark(is_cached.then_some(Remark::CachedCatalog))
                 }
-                ResultKind::NotRun => (State::Failed, format!("not run: {}", result.message)),
+                ResultKind::NotRun => {
+                    NodeResult::new(State::Failed, format!("not run: {}", result.message))
+                }
                 ResultKind::Unknown | ResultKind::Running => {
-                    (State::Silent, result.message.clone())
+                    NodeResult::new(State::Silent, &result.message)
                 }
             },
         };
-        job.set_followed_state(node, NodeResult { state, message });
+        job.set_followed_state(node, node_result);
         if let Change::Result(result) = change
             && let Some(FailureDetails { kind, text }) =
                 FailureDetails::of(node.as_str(), &result.outputs)

@@ -236,7 +236,6 @@ impl RunArgs {
             limit: *limit,
             stop_at: job::stop_at(&self.batch, session.client)?,
             stops_by_default: !self.noop,
-            rules: None,
             acting: Acting::Task(run.id.request_id().clone()),
             is_stored: true,
             is_harmless: false,

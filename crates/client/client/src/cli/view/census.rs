@@ -296,17 +296,16 @@ fn unasked_senders(results: &Results) -> BTreeSet<&str> {
 }
 
 fn add_task_reply<'c>(node: Node<'c>, reply: &'c TaskReply<'_>, census: &mut Census<'c>) {
-    let status = match reply.outcome.state {
-        tasks::State::Succeeded => return census.add_reply(node, &reply.values),
-        tasks::State::Running => Status::Running,
-        tasks::State::Failed => Status::Failed(&reply.message),
-        tasks::State::NotRun if tasks::is_unasked(reply.outcome) => Status::NotAsked,
-        tasks::State::NotRun => Status::NotRun(&reply.message),
-        tasks::State::Silent => reply
-            .outcome
-            .reason
-            .strip_prefix(tasks::UNREPORTED)
-            .map_or(Status::Silent, Status::Unreported),
+    let status = match (reply.outcome.gap, reply.outcome.state) {
+        (Some(tasks::ResultGap::NotAsked), _) => Status::NotAsked,
+        (Some(tasks::ResultGap::Unreported), _) => {
+            Status::Unreported(reply.outcome.reason.trim_start_matches(tasks::UNREPORTED))
+        }
+        (None, tasks::State::Succeeded) => return census.add_reply(node, &reply.values),
+        (None, tasks::State::Running) => Status::Running,
+        (None, tasks::State::Failed) => Status::Failed(&reply.message),
+        (None, tasks::State::NotRun) => Status::NotRun(&reply.message),
+        (None, tasks::State::Silent) => Status::Silent,
     };
     census.add(node, status);
 }

@@ -63,7 +63,7 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
             status.extend(counts(run.job, &unreached, ending));
         }
         JobUse::None | JobUse::Exceptions(_) => {
-            let regions = missing_regions(ending, &[]);
+            let regions = missing_regions(ending, None);
             status.extend((!regions.is_empty()).then(|| format!("Regions: {}", listed(&regions))));
         }
     }
@@ -148,7 +148,7 @@ fn counts(job: &Job, unreached: &Unreached<'_>, ending: &Ending<'_>) -> Option<S
     let waiting = waiting.into_iter().filter(|(count, _)| *count > 0);
     left.extend(waiting.map(|(count, state)| format!("{count} {state}")));
     let has_name = job.has_user_chosen_name();
-    let regions = missing_regions(ending, if has_name { summary.open_regions() } else { &[] });
+    let regions = missing_regions(ending, has_name.then_some(&summary));
     left.extend((!regions.is_empty()).then(|| listed(&regions)));
     let (name, done) = (&summary.name, summary.counts.done);
     if has_name {
@@ -159,12 +159,12 @@ fn counts(job: &Job, unreached: &Unreached<'_>, ending: &Ending<'_>) -> Option<S
     (!left.is_empty()).then(|| format!("Nodes: {done} done, {}", left.join(", ")))
 }
 
-/// Describes the regions that a job has left `open`, and any others that the command has not reached.
-fn missing_regions(ending: &Ending<'_>, open: &[String]) -> Vec<String> {
+/// Describes the regions that a job has left open, and any others that the command has not reached.
+fn missing_regions(ending: &Ending<'_>, job: Option<&JobSummary>) -> Vec<String> {
     let missing = ending.shortfall.missing();
     let lost = missing.regions.iter().chain(&missing.away);
-    let mut regions = open.to_vec();
-    for lost in lost.filter(|lost| !open.contains(&format!("{} not reached", lost.region))) {
+    let mut regions = job.map(|job| job.open_regions().to_vec()).unwrap_or_default();
+    for lost in lost.filter(|lost| !job.is_some_and(|job| job.has_not_reached(&lost.region))) {
         let state = if lost.is_limited() { "not fully reached" } else { "not reached" };
         regions.push(format!("{} {state}", lost.region));
     }

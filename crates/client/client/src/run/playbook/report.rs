@@ -112,6 +112,9 @@ pub struct Report {
     /// The programs and webhooks that a stop has skipped after the nodes' last step.
     #[serde(skip)]
     pub(crate) skipped_local_steps: Vec<String>,
+    /// The step that each failed node has failed.
+    #[serde(skip)]
+    pub(crate) failed_steps: BTreeMap<Name, Name>,
     /// The number of failed nodes in each region that has any.
     #[serde(skip)]
     pub(crate) failed_by_region: BTreeMap<Name, usize>,
@@ -267,6 +270,7 @@ impl Report {
             progress: replayed.run.node_progress(),
             done_without_check: replayed.run.done_without_check(),
             skipped_local_steps: replayed.run.skipped_local_steps().to_vec(),
+            failed_steps: replayed.run.failed_steps().clone(),
             failed_by_region,
             unconfirmed,
             went_offline,
@@ -305,9 +309,8 @@ impl Report {
     pub(crate) fn last_lines(&self) -> BTreeMap<&str, LastLines> {
         let mut last_lines = BTreeMap::new();
         for request in &self.requests {
-            let step = format!("{}:", request.step);
             for (node, answered) in &request.nodes {
-                if self.failed.get(node).is_some_and(|why| why.starts_with(&step)) {
+                if self.failed_steps.get(node).is_some_and(|step| **step == *request.step) {
                     last_lines.insert(&**node, answered.last_lines(node));
                 }
             }

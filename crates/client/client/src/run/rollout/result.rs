@@ -18,9 +18,6 @@ pub(crate) const NOTE: &str = "note";
 /// The output with the reason why the log of a Puppet run could not be fetched.
 pub(super) const LOG_ERROR: &str = "log_error";
 
-/// The message of a node that has not replied to the request itself.
-pub(super) const NO_REPLY: &str = "no reply to the request";
-
 /// The status of an action that has failed.
 const ABORTED: Status = Status(1);
 
@@ -35,6 +32,8 @@ pub(crate) struct WorkResult {
     pub(crate) message: String,
     /// The outputs besides the kind and the message.
     pub(crate) outputs: Map<String, Value>,
+    /// True if the node has not replied to the request that starts the work.
+    pub(super) is_unanswered: bool,
 }
 
 /// The kinds of result.
@@ -96,7 +95,11 @@ impl ResultKind {
 
 impl WorkResult {
     pub(super) fn new(kind: ResultKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), outputs: Map::new() }
+        Self { kind, message: message.into(), outputs: Map::new(), is_unanswered: false }
+    }
+
+    pub(super) fn unanswered() -> Self {
+        Self { is_unanswered: true, ..Self::new(ResultKind::Unknown, "no reply to the request") }
     }
 
     pub(super) fn disabled(lock: &str) -> Self {

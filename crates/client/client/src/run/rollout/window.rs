@@ -33,7 +33,7 @@ pub(crate) use self::earlier::EarlierStart;
 pub(crate) use self::node::Tally;
 use self::node::{Indexes, Node, Phase};
 pub(crate) use self::replies::SILENCE_MAX;
-use super::result::{NO_REPLY, ResultKind, WorkResult};
+use super::result::{ResultKind, WorkResult};
 use super::settings::Settings;
 use super::watch::Poll;
 use crate::job::{Acceptance, StopAt};
@@ -301,7 +301,7 @@ impl Window {
             }
             Some(Phase::Ready) => self.update(name, |node| node.phase = Phase::Waiting),
             Some(Phase::Sent) => {
-                self.on_untraceable(name, WorkResult::new(ResultKind::Unknown, NO_REPLY));
+                self.on_untraceable(name, WorkResult::unanswered());
             }
             Some(Phase::Untraceable) => self.free_slot(name, now),
             Some(Phase::Followed { polled_at: None, .. }) => self.due.push_back(name.clone()),

@@ -16,7 +16,7 @@ use crate::connection::client::{Exchange, Next, Targets, deadline};
 use crate::connection::regions::ReplyOrigin;
 use crate::discovery::Continue;
 use crate::gateways::{RateWatch, RouteWatch, SilenceWatch, Survey};
-use crate::job::{NodeResult, State};
+use crate::job::{NodeResult, Remark, State};
 use crate::replies::last_lines::LastLines;
 use crate::replies::results::{Results, RpcReply, Stats, Status};
 use crate::request::Ask;
@@ -253,8 +253,7 @@ impl<'a, 'c> Run<'a, 'c> {
                         self.enter(RpcReply::read(&reply), origin, progress);
                     }
                     Err(error) => {
-                        let message = INVALID_REPLY.to_owned();
-                        let result = NodeResult { state: State::Failed, message };
+                        let result = NodeResult::new(State::Failed, INVALID_REPLY);
                         self.exchange.note_reply(transport.sender().unwrap_or_default(), result);
                         let sender = clean(transport.sender().unwrap_or("an unnamed node"));
                         progress(Progress::Trouble(&format!(
@@ -289,15 +288,14 @@ impl<'a, 'c> Run<'a, 'c> {
         }
         let result = if let Some(reason) = self.results.failure_in_outputs(&reply) {
             let message = LastLines::of(&reply.sender, &reply.data).stored_with(&reason);
-            NodeResult { state: State::Failed, message }
+            NodeResult::new(State::Failed, message)
         } else if reply.status.is_ok() {
             State::Done.into()
         } else {
-            // A retry of the failed nodes must not repeat a command that may have succeeded.
-            let rules = ActionRules::of(&self.results.agent, &self.results.action);
-            let state =
-                if rules.is_lost_result(reply.reason()) { State::Silent } else { State::Failed };
-            NodeResult { state, message: reply.reason().to_owned() }
+            result_of_refusal(
+                ActionRules::of(&self.results.agent, &self.results.action),
+                reply.reason(),
+            )
         };
         self.exchange.note_reply(&reply.sender, result);
         self.results.count(&reply);
@@ -325,4 +323,15 @@ impl<'a, 'c> Run<'a, 'c> {
         self.exchange.close().await.ok();
         self.results
     }
+}
+
+/// Returns the result of a node whose reply has an error status. Only its `reason` shows what has happened.
+fn result_of_refusal(rules: &ActionRules, reason: &str) -> NodeResult {
+    // A retry of the failed nodes must not repeat a command that may have succeeded.
+    if rules.is_lost_result(reason) {
+        return NodeResult::new(State::Silent, reason);
+    }
+    let already_so = rules.reports_already_so(reason).then_some(Remark::AlreadySo);
+    NodeResult::new(State::Failed, reason)
+        .with_remark(already_so.or_else(|| Remark::of_lock(reason)))
 }

@@ -42,6 +42,17 @@ pub struct Outcome {
     pub start: Option<SystemTime>,
     /// The run time so far.
     pub runtime: Duration,
+    /// The cause of a missing result, where the state does not show it.
+    pub(crate) gap: Option<ResultGap>,
+}
+
+/// The reason why a node has no result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ResultGap {
+    /// The command has ended before it was the node's turn to start the task.
+    NotAsked,
+    /// The node has replied, but has refused or failed to report the state of the task.
+    Unreported,
 }
 
 /// The state of a task on one node.
@@ -90,6 +101,14 @@ impl Outcome {
         Self::bare(node, State::Silent, "no answer".to_owned())
     }
 
+    /// Creates the outcome of a node whose turn has not come before the command ended.
+    pub(super) fn not_asked(node: Identity, reason: &str) -> Self {
+        Self {
+            gap: Some(ResultGap::NotAsked),
+            ..Self::bare(node, State::NotRun, reason.to_owned())
+        }
+    }
+
     /// Creates an outcome that contains only a state and a reason.
     pub(super) fn bare(node: Identity, state: State, reason: String) -> Self {
         Self {
@@ -104,12 +123,13 @@ impl Outcome {
             caller: None,
             start: None,
             runtime: Duration::ZERO,
+            gap: None,
         }
     }
 
     /// Returns true if the node has replied, but has refused or failed to report the state of the task.
     pub(crate) fn is_unreported(&self) -> bool {
-        self.state == State::Silent && self.reason.starts_with(UNREPORTED)
+        self.gap == Some(ResultGap::Unreported)
     }
 
     /// Returns true if the node has tried to report the state of the task, and has failed. That usually lasts,
@@ -121,10 +141,13 @@ impl Outcome {
     /// Returns the outcome of a node that has confirmed the start of the task. If such a node no longer
     /// knows the task, for example because it was rebuilt, the task may still have run.
     pub(crate) fn after_start(self) -> Self {
-        if self.state != State::NotRun {
-            return self;
-        }
-        Self { state: State::Silent, reason: format!("{UNREPORTED}{}", self.reason), ..self }
+        if self.state == State::NotRun { self.unreported() } else { self }
+    }
+
+    /// Returns this outcome for a node whose `reason` is why it does not report the state of the task.
+    fn unreported(self) -> Self {
+        let reason = format!("{UNREPORTED}{}", self.reason);
+        Self { state: State::Silent, reason, gap: Some(ResultGap::Unreported), ..self }
     }
 
     /// Reads a reply to `task_status`.
@@ -149,13 +172,12 @@ impl Outcome {
         };
         let reason = match state {
             State::Running | State::Succeeded => String::new(),
-            State::Failed | State::NotRun => reason(reply, &error, data),
-            State::Silent => format!("{UNREPORTED}{}", reason(reply, &error, data)),
+            State::Failed | State::NotRun | State::Silent => reason(reply, &error, data),
         };
         let word = |key: &str| Some(text(key)).filter(|text| !text.is_empty()).map(cleaned);
         // The agent names no kind if it fails after it has read the task's files.
         let unnamed_kind = (reply.status == Status::UNKNOWN).then_some(STATUS_FAILED);
-        Self {
+        let outcome = Self {
             node,
             state,
             reason,
@@ -167,7 +189,9 @@ impl Outcome {
             caller: word("callerid"),
             start: seconds("start_time").and_then(moment),
             runtime: seconds("runtime").and_then(duration).unwrap_or_default(),
-        }
+            gap: None,
+        };
+        if state == State::Silent { outcome.unreported() } else { outcome }
     }
 }
 

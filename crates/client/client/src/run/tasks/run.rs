@@ -32,11 +32,6 @@ const HELD_BACK: &str = "not started, because there is no route to its region";
 /// The reason for nodes whose batch `--stop-at` forbids.
 const STOPPED: &str = "not started, because too many nodes have failed";
 
-/// Returns true if the command has ended before it was the node's turn to start the task.
-pub(crate) fn is_unasked(outcome: &Outcome) -> bool {
-    outcome.state == State::NotRun && [INTERRUPTED, STOPPED].contains(&outcome.reason.as_str())
-}
-
 /// An event during a run.
 #[derive(Debug)]
 pub enum Event<'a> {
@@ -96,7 +91,7 @@ pub(crate) async fn run_in_batches(
     let mut needs_pause = false;
     for (index, batch) in ready.chunks(size).enumerate() {
         if client.job.is_task(run.id.request_id()) && client.job.excess_failures().is_some() {
-            outcomes.extend(not_run(batch.to_vec(), STOPPED, progress));
+            outcomes.extend(not_asked(batch.to_vec(), STOPPED, progress));
             continue;
         }
         if std::mem::take(&mut needs_pause) {
@@ -169,10 +164,10 @@ fn note_results(client: &mut Client, run: &Run<'_>, outcomes: &[Outcome], runnin
             State::Running => running.into(),
             // This changes only nodes that got the start. The others stay askable.
             State::Failed | State::NotRun => {
-                NodeResult { state: NodeState::Failed, message: mask.text(&outcome.reason) }
+                NodeResult::new(NodeState::Failed, mask.text(&outcome.reason))
             }
             State::Silent if outcome.has_unreadable_state() => {
-                NodeResult { state: NodeState::Silent, message: mask.text(&outcome.reason) }
+                NodeResult::new(NodeState::Silent, mask.text(&outcome.reason))
             }
             State::Silent => continue,
         };
@@ -290,7 +285,7 @@ impl Asked<'_> {
         let mut unconfirmed = BTreeSet::new();
         for (features, nodes) in self.by_features(client, nodes, progress).await? {
             if client.stop.is_cancelled() {
-                refused.extend(not_run(nodes, INTERRUPTED, progress));
+                refused.extend(not_asked(nodes, INTERRUPTED, progress));
                 continue;
             }
             let data = match run.start(features) {
@@ -337,6 +332,16 @@ pub(super) fn not_run(
     outcomes
 }
 
+/// Reports and returns the outcomes of nodes whose turn has not come before the command ended.
+fn not_asked(
+    nodes: Vec<Identity>,
+    reason: &str,
+    progress: &mut dyn FnMut(Event<'_>),
+) -> Vec<Outcome> {
+    let outcomes = nodes.into_iter().map(|node| Outcome::not_asked(node, reason));
+    outcomes.inspect(|outcome| progress(Event::Ended(outcome))).collect()
+}
+
 /// Returns the nodes that have no outcome yet.
 fn without(nodes: &[Identity], outcomes: &[Outcome]) -> Vec<Identity> {
     let over: BTreeSet<_> = outcomes.iter().map(|outcome| &outcome.node).collect();
@@ -348,8 +353,7 @@ fn without(nodes: &[Identity], outcomes: &[Outcome]) -> Vec<Identity> {
 fn in_order(nodes: &[Identity], outcomes: Vec<Outcome>) -> Vec<Outcome> {
     let mut known: BTreeMap<_, _> =
         outcomes.into_iter().map(|outcome| (outcome.node.clone(), outcome)).collect();
-    let missing =
-        |node: &Identity| Outcome::bare(node.clone(), State::NotRun, INTERRUPTED.to_owned());
+    let missing = |node: &Identity| Outcome::not_asked(node.clone(), INTERRUPTED);
     nodes.iter().map(|node| known.remove(node).unwrap_or_else(|| missing(node))).collect()
 }
 

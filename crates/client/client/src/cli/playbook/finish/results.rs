@@ -6,7 +6,7 @@ use antiphon_playbook::{HERE, NodeProgress, Steps};
 use antiphon_wire::Identity;
 
 use crate::environment::program::without_standard_output;
-use crate::job::{NodeResult, State};
+use crate::job::{NodeResult, Remark, State};
 use crate::replies::puppet_run::FailureDetails;
 use crate::run::playbook;
 use crate::run::playbook::{Answered, Playbook, Purpose, Report, Work};
@@ -39,6 +39,7 @@ impl Asked<'_> {
     /// Returns true if the node has reported the result of its last step.
     fn has_answered(&self) -> bool {
         self.steps.last().is_some_and(|(_, answer)| {
+            // The journals of early releases have only this message to show that a task's result is unknown.
             answer.status.is_some() && !answer.message.starts_with(UNREPORTED)
         })
     }
@@ -60,9 +61,9 @@ impl Asked<'_> {
 
     /// Returns the step and the status message of a failure. The report's `reason` is not stored,
     /// because for a failed condition it quotes the data of the answer.
-    fn message(&self, node: &str, reason: &str, run: &str) -> String {
+    fn message(&self, node: &str, failed_step: &str, run: &str) -> String {
         let mut steps = self.steps.iter().rev();
-        match steps.find(|(step, _)| is_about(reason, step)) {
+        match steps.find(|(step, _)| *step == failed_step) {
             Some((step, answer)) if answer.status != Some(0) => answer
                 .last_lines(node)
                 .stored_with(&format!("{step}: {}", without_standard_output(&answer.message))),
@@ -98,9 +99,9 @@ impl<'a> Results<'a> {
 
     /// Returns the further failures of each node that has failed a followed Puppet run.
     pub(super) fn details(&self) -> impl Iterator<Item = (Identity, FailureDetails)> {
-        self.report.failed.iter().filter_map(|(node, reason)| {
+        self.report.failed_steps.iter().filter_map(|(node, failed_step)| {
             let mut steps = self.asked.get(&**node)?.steps.iter().rev();
-            let (_, answer) = steps.find(|(step, _)| is_about(reason, step))?;
+            let (_, answer) = steps.find(|(step, _)| **step == **failed_step)?;
             Some((node.parse().ok()?, FailureDetails::of(node, answer.data.as_object()?)?))
         })
     }
@@ -113,7 +114,7 @@ impl<'a> Results<'a> {
         let Some(asked) = self.asked.get(node) else {
             // A node with an unsafe name fails before its step.
             if let Some(reason) = self.report.failed.get(node) {
-                return NodeResult { state: State::Failed, message: reason.clone() };
+                return NodeResult::new(State::Failed, reason);
             }
             if self.skipped.contains(node) {
                 return State::Missed.into();
@@ -122,36 +123,36 @@ impl<'a> Results<'a> {
             return if self.is_good() { State::Done } else { State::Missed }.into();
         };
         let progress = self.report.progress.get(node);
-        let failed =
-            |message: &str| NodeResult { state: State::Failed, message: message.to_owned() };
+        let failed = |message: &str| NodeResult::new(State::Failed, message);
         if self.report.unknown.contains_key(node) {
             State::Silent.into()
-        } else if let Some(reason) = self.report.failed.get(node) {
-            let mut not_undone = self.not_undone.get(node).into_iter().flatten();
+        } else if let Some(step) = self.report.failed_steps.get(node) {
             if !asked.has_answered() {
                 State::Silent.into()
-            } else if let Some(step) = not_undone.find(|step| is_about(reason, step)) {
+            } else if self.not_undone.get(node).is_some_and(|steps| steps.contains(&&**step)) {
                 failed(&format!("{step}: the undo failed in run {}", self.report.run))
             } else {
-                failed(&asked.message(node, reason, &self.report.run))
+                failed(&asked.message(node, step, &self.report.run))
             }
         } else if self.not_undone.contains_key(node) {
             failed("a step could not be undone")
         } else if self.is_good() || progress == Some(&NodeProgress::Complete) {
-            let is_unconfirmed = self.report.unconfirmed.contains(node);
-            let message = if is_unconfirmed { "unconfirmed" } else { "" };
-            NodeResult { state: State::Done, message: message.to_owned() }
+            if self.report.unconfirmed.contains(node) {
+                NodeResult::new(State::Done, "unconfirmed").with_remark(Some(Remark::Unconfirmed))
+            } else {
+                State::Done.into()
+            }
         } else if progress.is_none() {
             // The node has got only hooks.
             State::Missed.into()
         } else if progress == Some(&NodeProgress::Unverified) {
-            let message = "it has passed its steps, but a check after them has failed".to_owned();
-            NodeResult { state: State::Passed, message }
+            let message = "it has passed its steps, but a check after them has failed";
+            NodeResult::new(State::Passed, message)
         } else if asked.has_undone {
-            NodeResult { state: State::Undone, message: asked.describe_undo() }
+            NodeResult::new(State::Undone, asked.describe_undo())
         } else {
             let steps: Vec<_> = asked.steps.iter().map(|(step, _)| *step).collect();
-            NodeResult { state: State::Passed, message: format!("steps: {}", steps.join(", ")) }
+            NodeResult::new(State::Passed, format!("steps: {}", steps.join(", ")))
         }
     }
 
@@ -177,11 +178,6 @@ impl<'a> Results<'a> {
     fn is_good(&self) -> bool {
         self.report.state == playbook::State::Good
     }
-}
-
-/// Returns true if the reason for a node's failure names this step.
-fn is_about(reason: &str, step: &str) -> bool {
-    reason.strip_prefix(step).is_some_and(|rest| rest.starts_with(':'))
 }
 
 /// Returns the last step that concerns nodes, with its outer steps, as reports name it.

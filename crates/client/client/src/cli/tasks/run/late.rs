@@ -81,5 +81,5 @@ fn result_of(outcome: &Outcome, id: &TaskId, run: &Run<'_>) -> Option<NodeResult
         // The earlier run may have had other secrets, which this one cannot mask.
         format!("{summary}; see antiphon tasks status {id}")
     };
-    Some(NodeResult { state, message })
+    Some(NodeResult::new(state, message))
 }

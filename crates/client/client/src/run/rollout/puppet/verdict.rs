@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use crate::job::{AcceptedRun, Progress};
+use crate::job::AcceptedRun;
 use crate::replies::puppet_run::{
     EXEC_OUTPUT, ExpectedRun, FAILURES, RESOURCES, RESOURCES_INCOMPLETE, RunFailures, RunResult,
     RunSummary, node_clock,
@@ -12,6 +12,9 @@ use crate::replies::puppet_run::{
 use crate::replies::results::RpcReply;
 use crate::run::rollout::result::{NOTE, ResultKind, WorkResult};
 use crate::run::rollout::settings::Settings;
+
+/// The message of a node whose Puppet run has not asked for a catalog.
+const CACHED_CATALOG: &str = "Puppet applied its cached catalog, because of the node's puppet.conf. The input use_cached_catalog=false fetches a new one, and use_cached_catalog=true accepts the cached one";
 
 /// Returns the result of the run that a node has accepted, from its reply to `last_run_summary`.
 pub(super) fn judge(reply: &RpcReply, acceptance: AcceptedRun, settings: &Settings) -> WorkResult {
@@ -35,7 +38,7 @@ pub(super) fn judge(reply: &RpcReply, acceptance: AcceptedRun, settings: &Settin
         _ if !is_requested("use_cached_catalog", settings)
             && summary.has_used_cached_catalog(expected) =>
         {
-            (ResultKind::CachedCatalog, Progress::CACHED_CATALOG.to_owned())
+            (ResultKind::CachedCatalog, CACHED_CATALOG.to_owned())
         }
         _ if verdict.is_unconfirmed && settings.is_strict => {
             (ResultKind::Unknown, "no log, so a cached catalog may have been applied".to_owned())
@@ -49,7 +52,7 @@ pub(super) fn judge(reply: &RpcReply, acceptance: AcceptedRun, settings: &Settin
         RunResult::Pending => (ResultKind::Pending, String::new()),
     };
     let notes = [
-        verdict.is_unconfirmed.then(|| Progress::UNCONFIRMED.to_owned()),
+        verdict.is_unconfirmed.then(|| "unconfirmed".to_owned()),
         is_later.then(|| "from a later run".to_owned()),
         verdict.errors.first().filter(|_| kind.is_done()).map(|error| format!("error: {error}")),
     ];

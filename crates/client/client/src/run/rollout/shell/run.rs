@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use crate::replies::puppet_run::without_node;
 use crate::replies::results::RpcReply;
-use crate::run::rollout::result::{NO_REPLY, NodeResults, ResultKind, WorkResult};
+use crate::run::rollout::result::{NodeResults, ResultKind, WorkResult};
 use crate::run::rollout::settings::Settings;
 use crate::run::rollout::work::{FollowedWork, StartOutcome};
 
@@ -51,8 +51,7 @@ impl FollowedWork for ShellRun {
 
     fn warnings(&self, results: &NodeResults<'_>, _: &Settings) -> Vec<String> {
         let has_timed_out = |result: &WorkResult| {
-            result.message == NO_REPLY
-                || result.outputs.get("success").is_some_and(|it| *it == false)
+            result.is_unanswered || result.outputs.get("success").is_some_and(|it| *it == false)
         };
         let advice = "shell run suits only short commands. To follow a long one to its end, use shell start --wait, or shell.start in a playbook";
         let is_needed = results.iter().any(|(_, result)| has_timed_out(result));

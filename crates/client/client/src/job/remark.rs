@@ -1,0 +1,75 @@
+//! The facts about a node's result that decide how it counts, beyond its state. Pure.
+//!
+//! The message of a result is for people. A node may choose it, and a job drops messages beyond a limit, so
+//! no decision may depend on it.
+
+use std::collections::BTreeMap;
+
+use antiphon_wire::Identity;
+use serde::{Deserialize, Serialize};
+
+use super::record::{Names, Record};
+use super::{Job, Progress};
+
+/// The beginnings of the messages with which Choria's agent refuses `puppet runonce` and `puppet disable` if
+/// Puppet is disabled. Its reply has no other sign of the lock.
+const LOCK_REFUSALS: [&str; 2] =
+    ["Puppet is disabled", "Could not disable Puppet: Already disabled"];
+
+/// A fact about the present result of a node. It ends with the node's next state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Remark {
+    /// The Puppet run of a done node only looks successful, because its log was missing.
+    Unconfirmed,
+    /// A node has failed only because its Puppet run has not asked for a catalog.
+    CachedCatalog,
+    /// A node has refused the action only because it is in the desired state.
+    AlreadySo,
+    /// A node has refused a request without `--wait`, because Puppet is disabled.
+    PuppetLocked,
+}
+
+impl Remark {
+    /// Returns [`Self::PuppetLocked`] if that is the reason for a node's refusal.
+    pub(crate) fn of_lock(refusal: &str) -> Option<Self> {
+        LOCK_REFUSALS.iter().any(|text| refusal.starts_with(text)).then_some(Self::PuppetLocked)
+    }
+}
+
+/// Returns one record for each remark that these nodes have.
+pub(super) fn records(remarks: &BTreeMap<Identity, Remark>) -> impl Iterator<Item = Record> {
+    let mut by_remark = BTreeMap::<_, Vec<_>>::new();
+    for (node, remark) in remarks {
+        by_remark.entry(*remark).or_default().push(node.clone());
+    }
+    by_remark.into_iter().map(|(remark, nodes)| Record::Remarked { remark, nodes: Names(nodes) })
+}
+
+impl Progress {
+    pub(crate) fn nodes_with(&self, wanted: Remark) -> impl Iterator<Item = &Identity> {
+        self.remarks.iter().filter(move |(_, remark)| **remark == wanted).map(|(node, _)| node)
+    }
+
+    /// Returns the done nodes whose Puppet run only looks successful.
+    pub(crate) fn unconfirmed(&self) -> impl Iterator<Item = &Identity> {
+        self.nodes_with(Remark::Unconfirmed)
+    }
+
+    /// Returns the number of nodes that have failed only because they keep their cached catalog.
+    pub(crate) fn cached(&self) -> usize {
+        self.nodes_with(Remark::CachedCatalog).count()
+    }
+}
+
+impl Job {
+    /// Returns true if this command has obtained an unconfirmed result.
+    pub(crate) fn has_new_unconfirmed_nodes(&self) -> bool {
+        self.progress.unconfirmed().any(|node| self.current.contains(node))
+    }
+
+    /// Returns the nodes for which earlier commands have obtained one.
+    pub(crate) fn earlier_unconfirmed_nodes(&self) -> impl Iterator<Item = &Identity> {
+        self.progress.unconfirmed().filter(|node| !self.current.contains(*node))
+    }
+}
