@@ -23,7 +23,7 @@
 //! because the discovery may still arrive there.
 //!
 //! An early end also proves that any node which has not replied to a search for all nodes is
-//! offline, if its region was reached. `reach/offline.rs` in the crate `client` relies on that to
+//! offline, if its region was reached. `gateways/offline.rs` in the crate `client` relies on that to
 //! stop waiting for named nodes.
 //!
 //! A search for named nodes can also end without this proof, once all of them have replied and the
