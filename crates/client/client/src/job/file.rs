@@ -290,27 +290,37 @@ mod tests {
         let message = |node, text| json!({"message": {"text": text, "nodes": [node]}});
         let records = [
             json!({"done": ["unsure"]}),
-            json!({"failed": ["cached", "locked", "broken"]}),
+            json!({"failed": ["cached", "locked", "broken", "overtaken", "enabled"]}),
             message("unsure", "unconfirmed; from a later run"),
             message("cached", cached),
             message("locked", "Could not disable Puppet: Already disabled"),
+            message(
+                "overtaken",
+                "the job of --from-job may have changed it after this job had asked it",
+            ),
+            message("enabled", "Could not enable Puppet: Already enabled"),
             message("broken", "unconfirmed"),
         ];
         let remarked = |revision: Value| {
             let header = json!({
-                "schema": "antiphon.job.v3", "action": "req puppet runonce", "revision": revision,
+                "schema": "antiphon.job.v3", "action": "req puppet enable", "revision": revision,
                 "selection": Selection::default(), "inputs": {"salt": "", "hmac_sha256": ""},
                 "user": {"account": ""}, "begun_ms": 0, "lifetime_ms": 0,
             });
             let file: Vec<_> = [&header].into_iter().chain(&records).flat_map(line).collect();
             let progress = parse(file.as_slice()).unwrap().0.progress;
-            [Remark::Unconfirmed, Remark::CachedCatalog, Remark::PuppetLocked].map(|remark| {
-                progress.nodes_with(remark).map(|node| node.as_str()).collect::<String>()
-            })
+            [
+                Remark::Unconfirmed,
+                Remark::CachedCatalog,
+                Remark::PuppetLocked,
+                Remark::Overtaken,
+                Remark::AlreadySo,
+            ]
+            .map(|remark| progress.nodes_with(remark).map(|node| node.as_str()).collect::<String>())
         };
 
-        assert_eq!(remarked(Value::Null), ["unsure", "cached", "locked"]);
-        assert_eq!(remarked(json!(Rules::default().revision)), ["", "", ""]);
+        assert_eq!(remarked(Value::Null), ["unsure", "cached", "locked", "overtaken", "enabled"]);
+        assert_eq!(remarked(json!(Rules::default().revision)), [""; 5]);
     }
 
     #[test]

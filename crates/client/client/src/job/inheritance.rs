@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::file::JobFile;
 use super::record::{Label, Names, Record};
-use super::{Access, Job, JobError, JobSettings, Reason, Scope, State};
+use super::{Access, Job, JobError, JobSettings, Reason, Remark, Scope, State};
 
 /// The message of a node on which the other job's action may have followed that of this job.
 const OVERTAKEN: &str = "the job of --from-job may have changed it after this job had asked it";
@@ -70,8 +70,7 @@ impl Job {
     /// Returns the nodes on which the other job's action may have followed that of this job, until a
     /// person retries or dismisses them.
     pub(crate) fn overtaken(&self) -> impl Iterator<Item = &Identity> {
-        let failed = self.progress.in_state(State::Failed);
-        failed.filter(|node| self.progress.messages.of(node) == Some(OVERTAKEN))
+        self.progress.nodes_with(Remark::Overtaken)
     }
 
     /// Returns the records that reopen the job for those of the other job's new nodes that it has asked
@@ -87,7 +86,8 @@ impl Job {
             return Vec::new();
         }
         let label = Label { text: OVERTAKEN.to_owned(), nodes: nodes.clone() };
-        vec![Record::Failed(nodes), Record::Message(label)]
+        let remark = Record::Remarked { remark: Remark::Overtaken, nodes: nodes.clone() };
+        vec![Record::Failed(nodes), remark, Record::Message(label)]
     }
 
     /// Returns the difference if `--from-job` names another job than the one whose nodes this job has.

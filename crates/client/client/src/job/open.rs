@@ -85,8 +85,12 @@ impl Work {
 
     /// Returns true unless an [`action`](Self::action) is known to change nothing.
     pub(crate) fn may_change(action: &str) -> bool {
-        let request = action.strip_prefix("req ").and_then(|request| request.split_once(' '));
-        !request.is_some_and(|(agent, action)| changes_nothing(agent, action))
+        !Self::request_in(action).is_some_and(|(agent, action)| changes_nothing(agent, action))
+    }
+
+    /// Returns the agent and the rest of an [`action`](Self::action), if it is a request.
+    pub(super) fn request_in(action: &str) -> Option<(&str, &str)> {
+        action.strip_prefix("req ")?.split_once(' ')
     }
 }
 

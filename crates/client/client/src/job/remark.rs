@@ -1,10 +1,11 @@
 //! The facts about a node's result that decide how it counts, beyond its state. Pure.
 //!
 //! The message of a result is for people. A node may choose it, and a job drops messages beyond a limit, so
-//! no decision may depend on it.
+//! no decision may depend on its wording.
 
 use std::collections::BTreeMap;
 
+use antiphon_playbook::ActionRules;
 use antiphon_wire::Identity;
 use serde::{Deserialize, Serialize};
 
@@ -28,11 +29,17 @@ pub(crate) enum Remark {
     AlreadySo,
     /// A node has refused a request without `--wait`, because Puppet is disabled.
     PuppetLocked,
+    /// The action of the job of `--from-job` may have followed that of this job.
+    Overtaken,
 }
 
 impl Remark {
-    /// Returns [`Self::PuppetLocked`] if that is the reason for a node's refusal.
-    pub(crate) fn of_lock(refusal: &str) -> Option<Self> {
+    /// Returns the remark on a node that has refused an action with these rules. Choria's agents give the
+    /// reason only as text.
+    pub(crate) fn of_refusal(rules: &ActionRules, refusal: &str) -> Option<Self> {
+        if rules.reports_already_so(refusal) {
+            return Some(Self::AlreadySo);
+        }
         LOCK_REFUSALS.iter().any(|text| refusal.starts_with(text)).then_some(Self::PuppetLocked)
     }
 }

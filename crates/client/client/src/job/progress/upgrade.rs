@@ -1,9 +1,11 @@
 //! Recovers the facts that earlier releases have stored only as messages. Pure.
 
+use antiphon_playbook::ActionRules;
 use antiphon_wire::Identity;
 
 use super::Progress;
 use crate::job::header::Header;
+use crate::job::open::Work;
 use crate::job::remark::Remark;
 use crate::job::state::State;
 
@@ -13,6 +15,9 @@ const UNDONE_MESSAGE: &str = "its steps were undone, because the run has failed 
 const OTHER_CALLER_MESSAGE: &str = "the task was started by another caller";
 /// The message by which 0.10.0 has marked a node that keeps its cached catalog.
 const CACHED_CATALOG_MESSAGE: &str = "Puppet applied its cached catalog, because of the node's puppet.conf. The input use_cached_catalog=false fetches a new one, and use_cached_catalog=true accepts the cached one";
+/// The message by which it has marked a node that the job of `--from-job` may have changed again.
+const OVERTAKEN_MESSAGE: &str =
+    "the job of --from-job may have changed it after this job had asked it";
 /// The beginning of the note that 0.10.0 has stored for an unconfirmed Puppet run.
 const UNCONFIRMED_NOTE: &str = "unconfirmed";
 
@@ -21,11 +26,13 @@ impl Progress {
     pub(in crate::job) fn upgrade(&mut self, header: &Header) {
         if header.definition().is_none_or(|definition| definition.revision.is_none()) {
             self.correct_failures(header);
-            self.derive_remarks();
+            self.derive_remarks(header);
         }
     }
 
-    fn derive_remarks(&mut self) {
+    fn derive_remarks(&mut self, header: &Header) {
+        let (agent, action) = Work::request_in(header.action()).unwrap_or_default();
+        let rules = ActionRules::of(agent, action);
         for (node, state) in self.nodes.iter() {
             let remark = self.messages.of(node).and_then(|message| {
                 if state == State::Done {
@@ -34,8 +41,10 @@ impl Progress {
                     None
                 } else if message == CACHED_CATALOG_MESSAGE {
                     Some(Remark::CachedCatalog)
+                } else if message == OVERTAKEN_MESSAGE {
+                    Some(Remark::Overtaken)
                 } else {
-                    Remark::of_lock(message)
+                    Remark::of_refusal(rules, message)
                 }
             });
             self.remarks.extend(remark.map(|remark| (node.clone(), remark)));

@@ -331,7 +331,5 @@ fn result_of_refusal(rules: &ActionRules, reason: &str) -> NodeResult {
     if rules.is_lost_result(reason) {
         return NodeResult::new(State::Silent, reason);
     }
-    let already_so = rules.reports_already_so(reason).then_some(Remark::AlreadySo);
-    NodeResult::new(State::Failed, reason)
-        .with_remark(already_so.or_else(|| Remark::of_lock(reason)))
+    NodeResult::new(State::Failed, reason).with_remark(Remark::of_refusal(rules, reason))
 }

@@ -39,7 +39,8 @@ impl Asked<'_> {
     /// Returns true if the node has reported the result of its last step.
     fn has_answered(&self) -> bool {
         self.steps.last().is_some_and(|(_, answer)| {
-            // The journals of early releases have only this message to show that a task's result is unknown.
+            // An unknown result of a task has no status, except in the journals of early releases, which have
+            // only this message.
             answer.status.is_some() && !answer.message.starts_with(UNREPORTED)
         })
     }
