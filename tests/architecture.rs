@@ -99,6 +99,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "ddl",
             "errors",
             "filter",
+            "host",
             "https",
             "identity",
             "output",

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use antiphon_errors::{Exit, with_sources};
-use tokio::signal::unix::{SignalKind, signal};
+use antiphon_host::signals::StopSignals;
 use tracing::{error, info};
 
 use crate::clock::Clock;
@@ -65,8 +65,7 @@ fn load(paths: &[PathBuf], options: &Options) -> Result<Vec<NodeConfig>, ConfigE
 }
 
 async fn serve(configs: Vec<NodeConfig>, options: &Options) -> Result<(), RunError> {
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut signals = StopSignals::listen()?;
     let connections = options.connections;
     let emulation = options.emulate.map(|nodes| Emulation { nodes, connections });
     let server = match (emulation, configs.first()) {
@@ -78,12 +77,9 @@ async fn serve(configs: Vec<NodeConfig>, options: &Options) -> Result<(), RunErr
     let stop = server.stop_token();
     // Running actions may finish after the first signal, but not after the second.
     let watch = tokio::spawn(async move {
-        for _ in 0..2 {
-            tokio::select! {
-                _ = terminate.recv() => stop.cancel(),
-                _ = interrupt.recv() => stop.cancel(),
-            }
-        }
+        signals.next().await;
+        stop.cancel();
+        signals.repeated().await;
         antiphon_host::log::flush();
         std::process::exit(Exit::Problem.code().into());
     });

@@ -53,3 +53,26 @@ async fn job_is_finished_after_any_signal() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copy_of_a_signal_does_not_skip_the_undo() {
+    let fleet = Fleet::up(1).await;
+    let home = fleet.user.home();
+    // The pause keeps the kernel from merging both signals, which `timeout` leaves to chance.
+    fs::write(home.join("hook"), "kill -TERM $PPID; sleep 0.05; kill -TERM $PPID").unwrap();
+    let steps = "{name: hook, command: [/bin/sh, hook], undo: {command: [/bin/touch, undone]}}";
+
+    fleet.expect(&fleet.playbook("copy", "{}", "eu", steps), 2).await;
+
+    assert!(home.join("undone").exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn later_signal_ends_a_command_that_is_stopping() {
+    let fleet = Fleet::up(1).await;
+    let hook = "while kill -TERM $PPID; do sleep 0.1; done";
+    fs::write(fleet.user.home().join("hook"), hook).unwrap();
+    let steps = "{name: hook, command: [/bin/sh, hook], undo: {command: [/bin/sh, hook]}}";
+
+    fleet.expect(&fleet.playbook("again", "{}", "eu", steps), 143).await;
+}

@@ -16,9 +16,8 @@ use std::{
 use antiphon_admin::ReloadQuery;
 use antiphon_core::policy::Policy;
 use antiphon_errors::Exit;
-use antiphon_host::{disk, log::FlushOnDrop};
+use antiphon_host::{disk, log::FlushOnDrop, signals::StopSignals};
 use anyhow::Context;
-use futures_util::stream::{Stream, StreamExt as _, poll_fn, select};
 use sd_notify::NotifyState;
 use tokio::{
     runtime,
@@ -126,10 +125,10 @@ fn build_runtime() -> io::Result<runtime::Runtime> {
 }
 
 async fn drive(config: Config) -> anyhow::Result<()> {
-    let mut signals = stop_signals().context("cannot listen for signals")?;
+    let mut signals = StopSignals::listen().context("cannot listen for signals")?;
     let mut hangup = signal(SignalKind::hangup()).context("cannot listen for SIGHUP")?;
     let (gateway, region) = (config.gateway.clone(), config.region.clone());
-    let starting = tokio::spawn(end_hung_start(stop_signals()?));
+    let starting = tokio::spawn(end_hung_start(StopSignals::listen()?));
     let watchdog = Watchdog::start();
     let mut notified = false;
     let environment = {
@@ -179,22 +178,16 @@ async fn drive(config: Config) -> anyhow::Result<()> {
     };
     tokio::select! {
         ended = drained => ended,
-        _ = signals.next() => anyhow::bail!("second signal received, exiting without draining"),
+        _ = signals.repeated() => anyhow::bail!("second signal received, exiting without draining"),
     }
 }
 
 /// Ends the process some time after a signal. The start reads files, and handles no signal while it
 /// waits for their disk.
-async fn end_hung_start(mut signals: impl Stream<Item = ()> + Unpin) {
+async fn end_hung_start(mut signals: StopSignals) {
     signals.next().await;
     sleep(HUNG_START).await;
     tracing::error!("stopped during a start that hangs: check the disks");
     antiphon_host::log::flush();
     std::process::exit(Exit::Problem.code().into());
-}
-
-/// Returns the signals that ask the process to stop.
-fn stop_signals() -> io::Result<impl Stream<Item = ()> + Unpin> {
-    let each = |kind| signal(kind).map(|mut it| poll_fn(move |context| it.poll_recv(context)));
-    Ok(select(each(SignalKind::terminate())?, each(SignalKind::interrupt())?))
 }

@@ -2,12 +2,13 @@
 //!
 //! A blocked system call cannot be cancelled. So such calls run on threads that no message waits
 //! for, and the process reports those that take too long. [`memory`] reads the limit that the
-//! process must stay within.
+//! process must stay within, and [`signals`] receives the requests to stop.
 
 pub mod disk;
 mod last_read;
 pub mod log;
 pub mod memory;
+pub mod signals;
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},

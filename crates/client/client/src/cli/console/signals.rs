@@ -1,11 +1,11 @@
 //! Turns signals into an orderly stop, so that a command still reports and stores its results.
 
 use std::fs;
-use std::future::pending;
 use std::io::{self, Read};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use antiphon_host::signals::StopSignals;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 /// True while the command waits for standard input. It cannot notice a stop then, and has not acted yet.
@@ -23,49 +23,24 @@ impl Read for StandardInput {
     }
 }
 
-/// Cancels `stop` at the first signal, and exits the process at the second.
+/// Cancels `stop` at the first signal, and exits the process at a [repeated](StopSignals::repeated) one.
 pub(super) fn cancel_on_signal(stop: CancellationToken) {
-    let mut interrupt = Listener::of(SignalKind::interrupt());
-    let mut terminate = Listener::of(SignalKind::terminate());
+    let Ok(mut signals) = StopSignals::listen() else { return };
     // A handler would undo the effect of `nohup`.
-    let mut hangup = if may_ignore_hangup() { None } else { Listener::of(SignalKind::hangup()) };
+    let hangup = if may_ignore_hangup() { None } else { signal(SignalKind::hangup()).ok() };
     tokio::spawn(async move {
         let mut last = tokio::select! {
-            kind = Listener::next(&mut interrupt) => kind,
-            kind = Listener::next(&mut terminate) => kind,
-            kind = Listener::next(&mut hangup) => kind,
+            kind = signals.next() => kind,
+            Some(()) = async { hangup?.recv().await } => SignalKind::hangup(),
         };
         stop.cancel();
         if !IS_READING.load(Ordering::SeqCst) {
             // A further SIGHUP does not count, because both the shell and the terminal send one.
-            last = tokio::select! {
-                kind = Listener::next(&mut interrupt) => kind,
-                kind = Listener::next(&mut terminate) => kind,
-            };
+            last = signals.repeated().await;
         }
         // A shell reports this exit code for a process that a signal has ended.
         std::process::exit(128 + last.as_raw_value());
     });
-}
-
-struct Listener {
-    kind: SignalKind,
-    signal: Signal,
-}
-
-impl Listener {
-    fn of(kind: SignalKind) -> Option<Self> {
-        signal(kind).ok().map(|signal| Self { kind, signal })
-    }
-
-    async fn next(listener: &mut Option<Self>) -> SignalKind {
-        if let Some(Self { kind, signal }) = listener
-            && signal.recv().await.is_some()
-        {
-            return *kind;
-        }
-        pending().await
-    }
 }
 
 /// Returns true if the process ignores SIGHUP, or if the system does not show that.
