@@ -20,6 +20,12 @@ fn begun_job(fleet: &Fleet) -> Option<String> {
     Some(files.flatten().map(|file| file.path()).find(is_begun)?.display().to_string())
 }
 
+/// Returns steps that run the script `hook` on this machine, with a command to undo that.
+fn hook_with_undo(undo: &str) -> String {
+    let ping = "{name: ping, action: rpcutil.ping}";
+    format!("{ping}, {{name: hook, command: [/bin/sh, hook], undo: {{command: {undo}}}}}")
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn job_is_finished_after_any_signal() {
     let fleet = Fleet::up(2).await;
@@ -60,9 +66,9 @@ async fn copy_of_a_signal_does_not_skip_the_undo() {
     let home = fleet.user.home();
     // The pause keeps the kernel from merging both signals, which `timeout` leaves to chance.
     fs::write(home.join("hook"), "kill -TERM $PPID; sleep 0.05; kill -TERM $PPID").unwrap();
-    let steps = "{name: hook, command: [/bin/sh, hook], undo: {command: [/bin/touch, undone]}}";
+    let steps = hook_with_undo("[/bin/touch, undone]");
 
-    fleet.expect(&fleet.playbook("copy", "{}", "eu", steps), 2).await;
+    fleet.expect(&fleet.playbook("copy", "{}", "eu", &steps), 2).await;
 
     assert!(home.join("undone").exists());
 }
@@ -72,7 +78,7 @@ async fn later_signal_ends_a_command_that_is_stopping() {
     let fleet = Fleet::up(1).await;
     let hook = "while kill -TERM $PPID; do sleep 0.1; done";
     fs::write(fleet.user.home().join("hook"), hook).unwrap();
-    let steps = "{name: hook, command: [/bin/sh, hook], undo: {command: [/bin/sh, hook]}}";
+    let steps = hook_with_undo("[/bin/sh, hook]");
 
-    fleet.expect(&fleet.playbook("again", "{}", "eu", steps), 143).await;
+    fleet.expect(&fleet.playbook("again", "{}", "eu", &steps), 143).await;
 }
