@@ -310,7 +310,7 @@ impl Inquiry {
         } else {
             is_open.then(|| attempt.next_poll(attempt.began))
         };
-        match last_question.into_iter().chain(poll).min() {
+        match [last_question, poll, attempt.next_reminder()].into_iter().flatten().min() {
             Some(due) if due <= now => Step::Ask,
             Some(due) if now >= end || due < end => Step::WaitUntil(due),
             Some(_) | None => Step::WaitUntil(end),

@@ -12,6 +12,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The least pause between questions while gateways check the attendance.
 const QUICK_PAUSE_MIN: Duration = Duration::from_millis(5);
+/// The longest pause while the client listens beyond the time that it has announced. A gateway forgets
+/// the counts of a discovery 20 s after that time, or after the latest question.
+const REMINDER_PAUSE: Duration = Duration::from_secs(10);
 /// The time by which the last question precedes the end of listening.
 pub(super) const LEAD: Duration = Duration::from_millis(100);
 /// The time that a gateway has for its first answer.
@@ -145,6 +148,12 @@ impl Attempt {
     pub(super) fn next_poll(&self, since: Duration) -> Duration {
         let last = self.asked.last().copied().unwrap_or(self.began);
         last + last.saturating_sub(since).clamp(PAUSE_MIN, PAUSE_MAX)
+    }
+
+    /// Returns the time of the next question that only keeps the gateways from forgetting their counts.
+    pub(super) fn next_reminder(&self) -> Option<Duration> {
+        let is_extended = self.is_search && self.extended_until > self.listen_until;
+        self.asked.last().filter(|_| is_extended).map(|last| *last + REMINDER_PAUSE)
     }
 
     /// Returns the time of the next question while a result is awaited that may end the discovery. The

@@ -15,6 +15,10 @@ fn found_worlds_pass() {
         (1_798_713_908, "a hub refuses the links of a spoke"),
         (1_798_771_712, "the only other region refuses a gateway that has lost its files"),
         (1_798_862_081, "a site is first reported as absent, and no route ever leads there"),
+        (
+            1_799_171_638,
+            "a late region keeps the client listening for over 20 s without a question",
+        ),
     ] {
         assert_eq!(try_malicious(seed).violations.first(), None, "seed {seed}: {about}");
     }
