@@ -253,7 +253,13 @@ impl Inquiry {
         let judgement = self.judge();
         self.attempt.follow_delays(&judgement, now);
         let regions = self.review_regions(&judgement, now);
-        regions.or_sooner(self.review_nodes(&judgement, now)).or_sooner(early)
+        let step = regions.or_sooner(self.review_nodes(&judgement, now)).or_sooner(early);
+        // A reminder is needed only while something else keeps the client waiting.
+        match self.attempt.next_reminder().filter(|_| matches!(step, Step::WaitUntil(_))) {
+            Some(due) if due <= now => Step::Ask,
+            Some(due) => step.or_sooner(Step::WaitUntil(due)),
+            None => step,
+        }
     }
 
     /// Returns the next step for the names of missed nodes, and for known nodes that answer late.
@@ -310,7 +316,7 @@ impl Inquiry {
         } else {
             is_open.then(|| attempt.next_poll(attempt.began))
         };
-        match [last_question, poll, attempt.next_reminder()].into_iter().flatten().min() {
+        match last_question.into_iter().chain(poll).min() {
             Some(due) if due <= now => Step::Ask,
             Some(due) if now >= end || due < end => Step::WaitUntil(due),
             Some(_) | None => Step::WaitUntil(end),

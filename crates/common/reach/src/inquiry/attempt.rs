@@ -12,9 +12,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The least pause between questions while gateways check the attendance.
 const QUICK_PAUSE_MIN: Duration = Duration::from_millis(5);
-/// The longest pause while the client listens beyond the time that it has announced. A gateway forgets
-/// the counts of a discovery 20 s after that time, or after the latest question.
-const REMINDER_PAUSE: Duration = Duration::from_secs(10);
+/// The longest pause once the announced time of listening is over. A gateway forgets a discovery 20 s after
+/// that time, or after the latest question, and some questions may be lost.
+const REMINDER_PAUSE: Duration = Duration::from_secs(5);
 /// The time by which the last question precedes the end of listening.
 pub(super) const LEAD: Duration = Duration::from_millis(100);
 /// The time that a gateway has for its first answer.
@@ -150,10 +150,10 @@ impl Attempt {
         last + last.saturating_sub(since).clamp(PAUSE_MIN, PAUSE_MAX)
     }
 
-    /// Returns the time of the next question that only keeps the gateways from forgetting their counts.
+    /// Returns the time of the next question that only keeps the gateways from forgetting the discovery.
     pub(super) fn next_reminder(&self) -> Option<Duration> {
-        let is_extended = self.is_search && self.extended_until > self.listen_until;
-        self.asked.last().filter(|_| is_extended).map(|last| *last + REMINDER_PAUSE)
+        let last = self.asked.last().filter(|_| self.is_search)?;
+        Some(self.listen_until.max(*last) + REMINDER_PAUSE)
     }
 
     /// Returns the time of the next question while a result is awaited that may end the discovery. The
