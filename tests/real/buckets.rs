@@ -174,7 +174,7 @@ async fn survives_faults(regions: &[&str], keys: u64, changes: u64) {
     let (store, client) = (home.clone(), streams(&fabric, HOME).await.client());
     let writer = tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
         let mut ticks = interval(Duration::from_millis(10));
-        for number in 1_u64.. {
+        for number in 1..u64::MAX {
             ticks.tick().await;
             let key = format!("key.{}", number * 7919 % keys);
             if number % 23 == 0 {

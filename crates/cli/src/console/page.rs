@@ -13,7 +13,7 @@ mod timeline;
 
 use std::{sync::Arc, time::Duration};
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::{
     commands::Change,
@@ -29,7 +29,7 @@ use crate::{
 pub(super) struct Page {
     title: String,
     /// The parts from top to bottom, each with the id of its element.
-    parts: Vec<(&'static str, Markup)>,
+    parts: Vec<(&'static str, Html)>,
 }
 
 /// Most warnings about missing data that are listed. The commands print all.
@@ -64,12 +64,12 @@ pub(super) async fn page(poller: &Arc<Poller>, url: &PageUrl) -> Option<Page> {
 }
 
 impl Page {
-    fn new(title: impl Into<String>, parts: Vec<(&'static str, Markup)>) -> Self {
+    fn new(title: impl Into<String>, parts: Vec<(&'static str, Html)>) -> Self {
         Self { title: title.into(), parts }
     }
 
     /// Returns the whole HTML document.
-    pub(super) fn document(&self, fabric: &str, url: &PageUrl) -> Markup {
+    pub(super) fn document(&self, fabric: &str, url: &PageUrl) -> Html {
         html! {
             (DOCTYPE)
             html lang="en" {
@@ -102,7 +102,7 @@ impl Page {
     }
 }
 
-fn part(parts: &[(&'static str, Markup)], wanted: impl Fn(&str) -> bool) -> Markup {
+fn part(parts: &[(&'static str, Html)], wanted: impl Fn(&str) -> bool) -> Html {
     html! { @for (id, inner) in parts.iter().filter(|(id, _)| wanted(id)) { div id=(id) class="part" { (inner) } } }
 }
 
@@ -112,7 +112,7 @@ fn clock(at: Duration) -> String {
 }
 
 /// Returns what a page shows instead of its data while the console cannot update them.
-fn outage(now: &Now) -> Markup {
+fn outage(now: &Now) -> Html {
     html! {
         section class="panel" aria-label="No data" {
             div class="bar" { h2 { "The state of the fabric is unknown" } }
@@ -123,7 +123,7 @@ fn outage(now: &Now) -> Markup {
 }
 
 /// Returns warnings about missing data, which belong above that data.
-fn warnings(lines: &[String]) -> Markup {
+fn warnings(lines: &[String]) -> Html {
     let more = lines.len().saturating_sub(WARNINGS_MAX);
     html! {
         @if !lines.is_empty() {
@@ -136,7 +136,7 @@ fn warnings(lines: &[String]) -> Markup {
 }
 
 /// Returns a line that shows how current the page is.
-fn state(now: &Now, url: &PageUrl) -> Markup {
+fn state(now: &Now, url: &PageUrl) -> Html {
     let asked = now.view.asked.as_str();
     html! {
         @if let Some(trouble) = &now.trouble {
@@ -150,7 +150,7 @@ fn state(now: &Now, url: &PageUrl) -> Markup {
 }
 
 /// Returns the symbol for a state.
-fn mark(mark: Mark) -> Markup {
+fn mark(mark: Mark) -> Html {
     html! {
         svg class="map mark" viewBox="0 0 14 14" width="14" height="14" aria-hidden="true" {
             (crate::drawing::map::shape(mark, 7.0, 7.0))
@@ -160,7 +160,7 @@ fn mark(mark: Mark) -> Markup {
 
 /// Returns a description and the command that makes the change, or nothing if there is no such
 /// command.
-fn change(what: &str, change: Option<&Change>) -> Markup {
+fn change(what: &str, change: Option<&Change>) -> Html {
     html! {
         @if let Some(change) = change {
             p class="hint" { (what) @if let Some(on) = &change.on { ", on the machine of " (on) } ":" }
@@ -170,7 +170,7 @@ fn change(what: &str, change: Option<&Change>) -> Markup {
 }
 
 /// Returns a command with a button to copy it.
-fn command(line: &CommandLine) -> Markup {
+fn command(line: &CommandLine) -> Html {
     html! {
         span class="command" { code { (line) } button type="button" data-copy=(line) { "Copy" } }
     }

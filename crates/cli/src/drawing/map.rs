@@ -9,7 +9,7 @@ mod labels;
 mod layout;
 mod shape;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(crate) use self::shape::shape;
 use self::{labels::Label, layout::Layout};
@@ -96,7 +96,7 @@ impl Map {
     }
 
     /// Returns the map as one SVG element, without colours and styles.
-    pub(crate) fn svg(&self) -> Markup {
+    pub(crate) fn svg(&self) -> Html {
         let layout = Layout::new(self);
         let (width, height) = layout.size;
         let class = if self.is_crowded() { "map crowded" } else { "map" };
@@ -110,7 +110,7 @@ impl Map {
 
     /// Returns the content of the SVG element. Good links are drawn first, so that broken ones are
     /// on top.
-    fn inner(&self, layout: &Layout) -> Markup {
+    fn inner(&self, layout: &Layout) -> Html {
         let mut lines: Vec<&Line> = self.lines.iter().collect();
         lines.sort_by_key(|line| (line.chosen, line.mark));
         let wanted =
@@ -133,7 +133,7 @@ pub(super) fn n(value: f64) -> String {
 }
 
 /// Makes the content a link if there is an address.
-fn linked(link: Option<&String>, name: &str, inner: &Markup) -> Markup {
+fn linked(link: Option<&String>, name: &str, inner: &Html) -> Html {
     html! {
         @if let Some(link) = link {
             a href=(link) aria-label=(name) { (inner) }
@@ -145,7 +145,7 @@ fn chosen(is: bool) -> &'static str {
     if is { " chosen" } else { "" }
 }
 
-fn draw_line(line: &Line, layout: &Layout) -> Markup {
+fn draw_line(line: &Line, layout: &Layout) -> Html {
     let Some(curve) = layout.curve(line.between) else { return html! {} };
     let path = curve.path();
     let inner = html! {
@@ -157,7 +157,7 @@ fn draw_line(line: &Line, layout: &Layout) -> Markup {
     linked(line.link.as_ref(), &line.title, &html! { g { (inner) } })
 }
 
-fn draw_label(label: &Label<'_>) -> Markup {
+fn draw_label(label: &Label<'_>) -> Html {
     let [first, second] = &label.line.label;
     let (x, y) = label.middle;
     let (width, height) = label.size;
@@ -174,7 +174,7 @@ fn draw_label(label: &Label<'_>) -> Markup {
     }
 }
 
-fn draw_region(region: &Region, place: &layout::Place, crowded: bool) -> Markup {
+fn draw_region(region: &Region, place: &layout::Place, crowded: bool) -> Html {
     let (left, top) = place.corner();
     let gateways = region.gateways.iter().enumerate();
     let hint = format!("region {}: {}", region.name, region.mark.class());
@@ -202,7 +202,7 @@ fn draw_gateway(
     (x, y): (f64, f64),
     place: &layout::Place,
     crowded: bool,
-) -> Markup {
+) -> Html {
     let hint = format!("gateway {}: {}", gateway.name, gateway.state);
     let (left, _) = place.corner();
     let inner = html! {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Bundle, Topology, human_label, map::n};
 
@@ -25,7 +25,7 @@ fn head(topology: &Topology) -> f64 {
 }
 
 /// Draws the matrix with its upper left corner at `x`, `y`.
-pub(super) fn draw(topology: &Topology, bundles: &[Bundle], x: f64, y: f64) -> Markup {
+pub(super) fn draw(topology: &Topology, bundles: &[Bundle], x: f64, y: f64) -> Html {
     let head = head(topology);
     let by_pair: BTreeMap<_, &Bundle> =
         bundles.iter().map(|bundle| (bundle.regions.each_ref(), bundle)).collect();
@@ -53,7 +53,7 @@ fn sorted<T: Ord>(mut pair: [T; 2]) -> [T; 2] {
     pair
 }
 
-fn cell(bundle: Option<&Bundle>, x: f64, y: f64) -> Markup {
+fn cell(bundle: Option<&Bundle>, x: f64, y: f64) -> Html {
     let (class, text, title) = match bundle {
         None => ("none", "·".to_owned(), "no link".to_owned()),
         Some(bundle) => {

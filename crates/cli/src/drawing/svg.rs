@@ -1,7 +1,7 @@
 //! Output as an SVG document, without external programs.
 
 use antiphon_core::RegionId;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     Bundle, Mark, Topology, human_label,
@@ -36,7 +36,7 @@ pub fn svg(topology: &Topology) -> String {
     let title = format!("fabric {}", topology.fabric);
     let picture = html! {
         svg xmlns="http://www.w3.org/2000/svg" width=(width) height=(height) viewBox={ "0 0 " (width) " " (height) } {
-            style { (maud::PreEscaped([COLOURS, STYLE, OWN_STYLE].concat())) }
+            style { (Html::from_already_escaped([COLOURS, STYLE, OWN_STYLE].concat())) }
             text class="title" x="14" y="23" { (title) }
             g transform={ "translate(0 " (TITLE) ")" } {
                 (map.svg())
@@ -49,7 +49,7 @@ pub fn svg(topology: &Topology) -> String {
 }
 
 /// Returns the legend of shapes and colours.
-fn legend() -> Markup {
+fn legend() -> Html {
     let marks = [
         (Mark::Good, "good", 20.0),
         (Mark::Warning, "partly up, or held down", 90.0),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 
 use crate::{
     Beacon, Body, Config, Contact, Creator, EndToEnd, Frame, GatewayState, Hello, Hop, Incarnation,

@@ -61,7 +61,6 @@ pub enum RunPurpose {
 /// SIGHUP reloads the configuration and the policy. SIGTERM and SIGINT start a drain; a second one
 /// ends the process at once. Returns 0 after a drain, 64 for an invalid configuration or a damaged
 /// file of orders, and 2 for any other failure, such as unusable certificates, keys or secrets.
-#[must_use]
 pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
     let mut config = match config::check(path) {
         Ok(config) => config,

@@ -4,7 +4,7 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use rand_chacha::ChaCha8Rng;
-use rand_core::{RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng};
 
 /// A concern that needs random numbers. Each has its own stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -169,6 +169,14 @@ mod tests {
         error.unwrap_or_else(|| panic!("{text:?} is valid")).to_string()
     }
 
+    /// The specification of YAML forbids these, but users' files and stored playbooks may have them.
+    #[test]
+    fn harmless_deviations_from_the_specification_are_read() {
+        assert_eq!(value("{load: >5}"), json!({"load": ">5"}));
+        assert_eq!(value("a:\n- 'one\ntwo'\n"), json!({"a": ["one two"]}));
+        assert_eq!(value("motd: \"\u{1b}[0m\""), json!({"motd": "\u{1b}[0m"}));
+    }
+
     #[test]
     fn values_keep_their_characters() {
         let text = "commit: 1234e5\nversion: 1.10\nzip: 00123\nsize: 5\nratio: 0.5\nup: yes\non: True\n\

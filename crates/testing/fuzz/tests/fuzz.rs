@@ -13,7 +13,7 @@ use std::{
 
 use antiphon_fuzz::{Meter, TARGETS, Target};
 use rand_chacha::ChaCha8Rng;
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 
 /// The most bytes that a mutation adds by repeating a part of its input.
 const REPEATED_BYTES: usize = 32 << 10;

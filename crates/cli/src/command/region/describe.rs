@@ -180,7 +180,7 @@ impl Facts {
                 return Err(Failure::usage(anyhow!("--gateway {gateway}: {advice}")));
             }
             let listed = description.gateways.entry(gateway.clone()).or_default();
-            listed.address = Some(address.clone()).filter(|_| !self.behind_firewall);
+            listed.address = (!self.behind_firewall).then(|| address.clone());
         }
         if let Some(warning) = mixed_names_warning(&request.region, description) {
             message(format_args!("{warning} (warning)"));

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use antiphon_core::{Assumption, ExplainQuery, Explanation};
 use antiphon_gateway::config::complete_caller;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Page, command, fabric::pairs, table::table};
 use crate::{
@@ -132,7 +132,7 @@ fn line(commands: &Commands, fabric: &Fabric, url: &PageUrl) -> CommandLine {
     commands.asking(line)
 }
 
-fn form(fabric: &Fabric, url: &PageUrl) -> Markup {
+fn form(fabric: &Fabric, url: &PageUrl) -> Html {
     let from = from(fabric, url);
     let value = |key: &str| url.get(key).unwrap_or_default().to_owned();
     let pairs = pairs(fabric);
@@ -163,7 +163,7 @@ fn form(fabric: &Fabric, url: &PageUrl) -> Markup {
     }
 }
 
-fn switch(url: &PageUrl, what: &str, name: &str) -> Markup {
+fn switch(url: &PageUrl, what: &str, name: &str) -> Html {
     let is = url.all("down").any(|name| name == what);
     html! { label class="switch" { input type="checkbox" role="switch" name="down" value=(what) checked[is]; span { (name) } } }
 }

@@ -190,7 +190,7 @@ pub(super) fn loss([sent, lost]: [u64; 2]) -> String {
     }
 }
 
-fn legend() -> maud::Markup {
+fn legend() -> maud::Html {
     html! {
         ul class="legend" {
             li { (super::mark(Mark::Good)) "good" }

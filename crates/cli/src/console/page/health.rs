@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use antiphon_core::{Alarm, OrderView};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Page, change, clock, command, mark};
 use crate::{
@@ -50,7 +50,7 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
     Page::new("Health", parts)
 }
 
-fn answers(commands: &Commands, checked: &Checked) -> Markup {
+fn answers(commands: &Commands, checked: &Checked) -> Html {
     let wrong = checked.faults();
     html! {
         section aria-label="Checks" {
@@ -71,7 +71,7 @@ fn answers(commands: &Commands, checked: &Checked) -> Markup {
     }
 }
 
-fn state(state: State) -> Markup {
+fn state(state: State) -> Html {
     match state {
         State::Good => mark(Mark::Good),
         State::Warning => mark(Mark::Warning),
@@ -82,7 +82,7 @@ fn state(state: State) -> Markup {
 
 /// Returns the findings of a check, with the advice for each. The first finding is the heading,
 /// because the title of a check describes the good state.
-fn finding(commands: &Commands, answer: &Answer, detail: Detail) -> Markup {
+fn finding(commands: &Commands, answer: &Answer, detail: Detail) -> Html {
     let all = &answer.outcome.findings;
     let is_common = detail == Detail::Summary && all.len() > SHOWN_MAX;
     let most = if is_common { EXAMPLES } else { SHOWN_MAX };
@@ -109,7 +109,7 @@ fn finding(commands: &Commands, answer: &Answer, detail: Detail) -> Markup {
 }
 
 /// Returns advice. A command in it can be copied.
-fn advice(commands: &Commands, next: &Advice) -> Markup {
+fn advice(commands: &Commands, next: &Advice) -> Html {
     html! {
         @if let Some(line) = &next.command { (command(&commands.examining(line.clone()))) }
         @if !next.hint.is_empty() { p class="next" { (next.hint) } }
@@ -117,7 +117,7 @@ fn advice(commands: &Commands, next: &Advice) -> Markup {
 }
 
 /// Returns the alarms, the halts, and the links that operators hold down.
-fn orders(commands: &Commands, now: &Now) -> Markup {
+fn orders(commands: &Commands, now: &Now) -> Html {
     // Halts and held links are shown below, with the command that lifts them.
     let ordered =
         |alarm: &Alarm| matches!(alarm, Alarm::Halted { .. } | Alarm::LinkOrderedDown { .. });
@@ -145,7 +145,7 @@ fn orders(commands: &Commands, now: &Now) -> Markup {
 
 /// Returns what gateways would do with the requests that they only observe, by region. Returns
 /// nothing if all requests are forwarded.
-fn observed(now: &Now) -> Markup {
+fn observed(now: &Now) -> Html {
     let regions = observe::summaries(&now.view);
     html! {
         @if !regions.is_empty() {
@@ -160,7 +160,7 @@ fn observed(now: &Now) -> Markup {
 }
 
 /// Returns the certificates, ordered by expiry.
-fn certificates(fabric: &Fabric) -> Markup {
+fn certificates(fabric: &Fabric) -> Html {
     let all = fabric
         .gateways()
         .filter_map(|(_, gateway)| Some((gateway.certificate.as_ref()?, &gateway.name)));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use antiphon_admin::Report;
 use antiphon_core::{DropExample, GatewayId, RegionId};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Page, warnings};
 use crate::{
@@ -50,7 +50,7 @@ pub(super) fn page(now: &Now, url: &PageUrl) -> Page {
 }
 
 /// Returns a warning for each gateway that does not report, because the totals lack its messages.
-fn gaps(now: &Now) -> Markup {
+fn gaps(now: &Now) -> Html {
     // A gateway that has stopped is no longer asked, so it is not among the silent ones.
     let gone = now.traffic.counted.iter().filter(|(_, (_, last))| *last < now.fabric.at);
     let mut missing: BTreeMap<_, _> =
@@ -68,7 +68,7 @@ fn gaps(now: &Now) -> Markup {
     warnings(&lines.collect::<Vec<_>>())
 }
 
-fn matrix(now: &Now, chosen: Option<&Pair>) -> Markup {
+fn matrix(now: &Now, chosen: Option<&Pair>) -> Html {
     let regions: Vec<&RegionId> = now.fabric.regions.iter().map(|region| &region.name).collect();
     let crowded = regions.len() >= CROWDED;
     html! {
@@ -96,7 +96,7 @@ fn matrix(now: &Now, chosen: Option<&Pair>) -> Markup {
     }
 }
 
-fn cell(traffic: &Traffic, pair: &Pair, crowded: bool) -> Markup {
+fn cell(traffic: &Traffic, pair: &Pair, crowded: bool) -> Html {
     let Some(counts) = traffic.total.get(pair) else {
         return html! { span class="none" { "–" } };
     };
@@ -144,7 +144,7 @@ fn short(count: u64) -> String {
 }
 
 /// Draws a line of the messages sent in each step.
-fn line(values: &[u64]) -> Markup {
+fn line(values: &[u64]) -> Html {
     let most = values.iter().copied().max().unwrap_or(0).max(1) as f64;
     let last = values.len().saturating_sub(1).max(1) as f64;
     let point = |(index, value): (usize, &u64)| {
@@ -160,7 +160,7 @@ fn line(values: &[u64]) -> Markup {
     }
 }
 
-fn detail(now: &Now, pair: &Pair, url: &PageUrl) -> Markup {
+fn detail(now: &Now, pair: &Pair, url: &PageUrl) -> Html {
     let (from, to) = pair;
     let counts = now.traffic.total.get(pair).cloned().unwrap_or_default();
     let numbers = [

@@ -8,7 +8,7 @@ use std::{
 
 use antiphon_admin::nodes::NodeCounts;
 use antiphon_core::RegionId;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Page, command, table::table, warnings};
 use crate::{
@@ -63,7 +63,7 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
 }
 
 /// Returns the number of nodes in each region. It is unknown where the list is missing or out of date.
-fn counts(now: &Now, found: &FabricNodes) -> Markup {
+fn counts(now: &Now, found: &FabricNodes) -> Html {
     let outdated = found.regions.iter().filter(|list| !list.problem.is_empty());
     let missing = found.unknown.iter().filter(|list| !list.away).map(|list| &list.region);
     let unknown: BTreeSet<&RegionId> = outdated.map(|list| &list.region).chain(missing).collect();
@@ -107,7 +107,7 @@ fn counts(now: &Now, found: &FabricNodes) -> Markup {
     }
 }
 
-fn gone(found: &FabricNodes, fabric: &Fabric) -> Markup {
+fn gone(found: &FabricNodes, fabric: &Fabric) -> Html {
     let mut shown = nodes::rows(found, Shown::Missing, fabric.at);
     let more = shown.rows.len().saturating_sub(SHOWN_MAX);
     shown.rows.truncate(SHOWN_MAX);

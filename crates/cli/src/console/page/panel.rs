@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use antiphon_core::GatewayId;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{change, command, fabric::rate, mark, table::table};
 use crate::{
@@ -31,7 +31,7 @@ pub(super) fn panel(
     fabric: &Fabric,
     live: Option<&View>,
     url: &PageUrl,
-) -> Markup {
+) -> Html {
     let close = url.without("region").without("gateway").without("link");
     let gateway = url.get("gateway").and_then(|name| fabric.gateway(name));
     let region = url.get("region").and_then(|name| fabric.region(name));
@@ -58,7 +58,7 @@ pub(super) fn panel(
 }
 
 /// Returns the overview: the numbers of regions, gateways and links, and what is wrong.
-fn whole(fabric: &Fabric, url: &PageUrl) -> Markup {
+fn whole(fabric: &Fabric, url: &PageUrl) -> Html {
     let gateways = fabric.gateways().count();
     let good = fabric.gateways().filter(|(_, gateway)| gateway.mark == Mark::Good).count();
     let reached = fabric.regions.iter().filter(|region| region.mark != Mark::Problem).count();
@@ -121,7 +121,7 @@ fn of_gateway(
     fabric: &Fabric,
     (region, gateway): (&Region, &Gateway),
     live: Option<&View>,
-) -> Markup {
+) -> Html {
     let report =
         live.and_then(|view| view.reports().find(|report| report.core.gateway == gateway.name));
     let its = |link: &&Link| link.ends.contains(&gateway.name);
@@ -180,7 +180,7 @@ fn narrow(mut table: crate::output::table::Table) -> crate::output::table::Table
     table
 }
 
-fn findings(findings: &[(Mark, String)]) -> Markup {
+fn findings(findings: &[(Mark, String)]) -> Html {
     html! {
         @if !findings.is_empty() {
             ul class="findings" { @for (how, text) in findings { li { (mark(*how)) div { (text) } } } }
@@ -188,7 +188,7 @@ fn findings(findings: &[(Mark, String)]) -> Markup {
     }
 }
 
-fn of_region(commands: &Commands, fabric: &Fabric, region: &Region, url: &PageUrl) -> Markup {
+fn of_region(commands: &Commands, fabric: &Fabric, region: &Region, url: &PageUrl) -> Html {
     let bundles = fabric.bundles().into_iter().filter(|(ends, _)| ends.contains(&&region.name));
     let others = bundles.filter_map(|(ends, links)| {
         let other = ends.into_iter().find(|end| **end != region.name)?;
@@ -214,7 +214,7 @@ fn of_region(commands: &Commands, fabric: &Fabric, region: &Region, url: &PageUr
     }
 }
 
-fn of_links(commands: &Commands, fabric: &Fabric, [region, other]: [&str; 2]) -> Markup {
+fn of_links(commands: &Commands, fabric: &Fabric, [region, other]: [&str; 2]) -> Html {
     let links = fabric.between(region, other);
     let down = |at: &str, with: &str| {
         let at = fabric.running(&fabric.region(at)?.name);
@@ -235,7 +235,7 @@ fn of_links(commands: &Commands, fabric: &Fabric, [region, other]: [&str; 2]) ->
     }
 }
 
-fn list(links: &[&Link]) -> Markup {
+fn list(links: &[&Link]) -> Html {
     html! {
         ul class="findings" {
             @for link in links {

@@ -1,6 +1,6 @@
 //! The regions of a large fabric, by name. The map has room for only a few of them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::mark;
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Returns a link to each region: those with a fault first, and the others behind a summary.
-pub(super) fn regions(fabric: &Fabric, url: &PageUrl) -> Markup {
+pub(super) fn regions(fabric: &Fabric, url: &PageUrl) -> Html {
     let url = url.without("gateway").without("link");
     let (healthy, faulty): (Vec<&Region>, Vec<&Region>) =
         fabric.regions.iter().partition(|region| worst(region) == Mark::Good);

@@ -5,7 +5,7 @@ mod picture;
 use std::{sync::Arc, time::Duration};
 
 use antiphon_core::RequestsQuery;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Page, command, mark, table::table, warnings};
 use crate::{
@@ -54,11 +54,11 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now, url: &PageUrl) -> Page
     Page::new("Requests", vec![("requests", inner)])
 }
 
-fn waiting() -> Markup {
+fn waiting() -> Html {
     html! { p class="none" { "Waiting for the gateways …" } }
 }
 
-fn list(all: &[Merged], fabric: &Fabric, commands: &Commands) -> Markup {
+fn list(all: &[Merged], fabric: &Fabric, commands: &Commands) -> Html {
     if all.is_empty() {
         return html! {
             p class="none" { "There are no recent requests." @if commands.reach_nodes() { " Try:" } }
@@ -78,13 +78,13 @@ fn list(all: &[Merged], fabric: &Fabric, commands: &Commands) -> Markup {
     }
 }
 
-fn counted_answers() -> Markup {
+fn counted_answers() -> Html {
     html! {
         p class="hint" { "Answers: those that crossed regions. Gateways do not see answers inside the client's own region." }
     }
 }
 
-fn row(merged: &Merged, fabric: &Fabric) -> Markup {
+fn row(merged: &Merged, fabric: &Fabric) -> Html {
     let (request, outcome) = (&merged.request, Outcome::of(merged));
     let ago = match fabric.at.saturating_sub(request.first).as_secs() {
         0 => "now".to_owned(),

@@ -1,11 +1,11 @@
 //! HTML for the tables of the reading commands.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::output::table::{Align, Cell, Table, Tone};
 
 /// Returns a table as HTML. A table without a header becomes a list of names and values.
-pub(super) fn table(table: &Table) -> Markup {
+pub(super) fn table(table: &Table) -> Html {
     if table.rows.is_empty() {
         return html! { p class="none" { (table.empty.as_deref().unwrap_or("nothing")) } };
     }
@@ -36,7 +36,7 @@ pub(super) fn table(table: &Table) -> Markup {
     }
 }
 
-fn pairs(table: &Table) -> Markup {
+fn pairs(table: &Table) -> Html {
     html! {
         dl class="pairs" {
             @for row in &table.rows {
@@ -59,7 +59,7 @@ fn head(name: &str) -> String {
     first + &letters.as_str().to_lowercase()
 }
 
-fn value(cell: &Cell) -> Markup {
+fn value(cell: &Cell) -> Html {
     let class = match cell.tone {
         Tone::Plain => return html! { (cell.text) },
         Tone::Good => "good",

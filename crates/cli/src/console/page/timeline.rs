@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::mark;
 use crate::{
@@ -20,7 +20,7 @@ const SHOWN_MAX: usize = 40;
 /// Time span of the slider until the console has run for longer.
 const SPAN_MIN: Duration = Duration::from_secs(600);
 
-pub(super) fn timeline(history: &History, url: &PageUrl) -> Markup {
+pub(super) fn timeline(history: &History, url: &PageUrl) -> Html {
     let Some((first, last)) = history.span() else { return html! {} };
     let span = if last.saturating_sub(first) > SPAN_MIN { MEMORY } else { SPAN_MIN };
     let from = last.saturating_sub(span);

@@ -1,13 +1,13 @@
 //! The shapes for states, which readers can tell apart without seeing colours.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::n;
 use crate::drawing::Mark;
 
 /// Returns a disc for a good state, a triangle for a warning, or a cross for a problem. Its middle
 /// is at `x`, `y`.
-pub(crate) fn shape(mark: Mark, x: f64, y: f64) -> Markup {
+pub(crate) fn shape(mark: Mark, x: f64, y: f64) -> Html {
     let class = mark.class();
     match mark {
         Mark::Good => html! { circle class={ "dot " (class) } cx=(n(x)) cy=(n(y)) r="4.5" {} },

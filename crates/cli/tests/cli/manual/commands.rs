@@ -93,7 +93,7 @@ fn every_command_in_the_text_is_one() {
                     | ErrorKind::DisplayHelp
                     | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
             );
-            let error = Some(error).filter(|_| !incomplete);
+            let error = (!incomplete).then_some(error);
             wrong.extend(error.map(|error| format!("{}: {span}: {error}", page.name())));
             read += 1;
         }

@@ -45,12 +45,12 @@ pub fn run_link(arguments: &[OsString]) -> ExitCode {
         Ok(Some(line)) => line,
         Ok(None) => {
             let exec = |choria: Choria| choria.command(arguments).exec();
-            return report(&Choria::find().map_or_else(|error| error, exec));
+            return fail(&Choria::find().map_or_else(|error| error, exec));
         }
-        Err(error) => return report(&error),
+        Err(error) => return fail(&error),
     };
     run(&line).unwrap_or_else(|error| {
-        let code = report(&error);
+        let code = fail(&error);
         if let Err(unwritten) = failure::write_output(&line, &message(&error))
             && !matches!(error, LinkError::OutputFile { .. })
         {
@@ -64,8 +64,12 @@ fn message(error: &LinkError) -> String {
     format!("antiphon: {}", message_line(&one_line(error)))
 }
 
-fn report(error: &LinkError) -> ExitCode {
+fn report(error: &LinkError) {
     writeln!(io::stderr(), "{}", message(error)).ok();
+}
+
+fn fail(error: &LinkError) -> ExitCode {
+    report(error);
     error.exit_code()
 }
 

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use antiphon_wire::Identity;
 use rand_chacha::ChaCha8Rng;
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 
 /// The maximum number of nodes: `10`, or `10%`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

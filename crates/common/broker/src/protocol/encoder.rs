@@ -1,5 +1,6 @@
 //! Encoder for the operations that we send.
 
+use core::fmt::NumBuffer;
 use std::fmt::Write as _;
 
 use bytes::{Buf, BytesMut};
@@ -118,7 +119,7 @@ impl Encoder {
 
     fn argument(&mut self, number: usize) {
         self.buffer.extend_from_slice(b" ");
-        self.buffer.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
+        self.buffer.extend_from_slice(number.format_into(&mut NumBuffer::new()).as_bytes());
     }
 
     fn line(&mut self, line: std::fmt::Arguments<'_>) {

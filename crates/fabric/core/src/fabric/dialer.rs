@@ -7,7 +7,7 @@ use std::{
 };
 
 use rand_chacha::ChaCha8Rng;
-use rand_core::RngCore;
+use rand_core::Rng;
 
 use crate::model::{
     action::DialTarget,

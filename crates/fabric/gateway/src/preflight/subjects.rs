@@ -62,7 +62,7 @@ pub fn subscriptions(config: &Config) -> BTreeSet<SubscriptionTest> {
         // Observed requests are taken from no other subscriber, so they need no group.
         let is_observed =
             config.observe.as_ref().is_some_and(|observed| observed.contains(collective));
-        let group = Some(ours.as_str()).filter(|_| !is_observed);
+        let group = (!is_observed).then_some(ours.as_str());
         for kind in ["broadcast.agent", "broadcast.service"] {
             let (subject, all) =
                 (format!("{collective}.{kind}.{UNUSED_NAME}"), format!("{collective}.{kind}.*"));

@@ -139,8 +139,7 @@ fn gateway() -> Creator {
 
 impl Host for Other {
     async fn send(&self, to: Creator, payload: Bytes) {
-        let count =
-            self.1.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1));
+        let count = self.1.try_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1));
         self.0[usize::from(count.is_ok())].send((to, payload)).await.unwrap();
     }
 

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::short;
 use crate::{
@@ -19,7 +19,7 @@ const LOSING_MAX: usize = 50;
 const BUSY_MAX: usize = 10;
 
 /// Returns the pairs that lost most, those that sent most, and the sum of all others.
-pub(super) fn pairs(traffic: &Traffic) -> Markup {
+pub(super) fn pairs(traffic: &Traffic) -> Html {
     let mut all: Vec<(&Pair, &Counts)> = traffic.total.iter().collect();
     all.sort_by_key(|(_, counts)| Reverse((counts.failed(), counts.sent)));
     let losing = all.partition_point(|(_, counts)| counts.failed() > 0);
@@ -50,7 +50,7 @@ pub(super) fn pairs(traffic: &Traffic) -> Markup {
     }
 }
 
-fn numbers(sent: u64, lost: u64) -> Markup {
+fn numbers(sent: u64, lost: u64) -> Html {
     html! {
         td class="n" { (short(sent)) }
         td class="n" { @if lost > 0 { span class="warning" { (short(lost)) } } @else { "none" } }

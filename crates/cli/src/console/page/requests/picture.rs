@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_core::RegionId;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{
     console::page::mark,
@@ -24,7 +24,7 @@ const BAR_MIN: f64 = 6.0;
 /// The times when a region's gateways first and last handled the request.
 type Seen = (Duration, Duration);
 
-pub(super) fn picture(request: &Merged, outcome: &Outcome, detail: Detail) -> Markup {
+pub(super) fn picture(request: &Merged, outcome: &Outcome, detail: Detail) -> Html {
     let seen = seen(request);
     let first = seen.values().map(|(first, _)| *first).min().unwrap_or_default();
     let last = seen.values().map(|(_, last)| *last).max().unwrap_or_default();
@@ -84,7 +84,7 @@ fn words(part: &RegionOutcome) -> String {
 }
 
 /// Returns a problem with the meaning of its reason.
-fn explained(problem: &Problem) -> Markup {
+fn explained(problem: &Problem) -> Html {
     html! {
         div class="problem" {
             (mark(Mark::Problem)) (problem)

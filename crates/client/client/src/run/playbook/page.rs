@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use antiphon_playbook::{HERE, Name, Purpose};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use regex::Regex;
 use serde_json::Value;
 
@@ -33,7 +33,7 @@ pub fn page(report: &Report) -> String {
             meta charset="utf-8";
             meta name="viewport" content="width=device-width, initial-scale=1";
             title { (report.run) ": " (state) }
-            style { (PreEscaped(STYLE)) }
+            style { (Html::from_already_escaped_const(STYLE)) }
             main {
                 h1 {
                     (report.playbook) " "
@@ -72,7 +72,7 @@ pub fn page(report: &Report) -> String {
     page.into_string()
 }
 
-fn groups(heading: &str, groups: &[NodeGroup]) -> Markup {
+fn groups(heading: &str, groups: &[NodeGroup]) -> Html {
     html! {
         @if !groups.is_empty() {
             h2 { (heading) }
@@ -81,7 +81,7 @@ fn groups(heading: &str, groups: &[NodeGroup]) -> Markup {
     }
 }
 
-fn regions(report: &Report) -> Markup {
+fn regions(report: &Report) -> Html {
     let reached = reached(report);
     let count = |region: &Name, is_wanted: &dyn Fn(&Name) -> bool| {
         reached.iter().filter(|(node, of)| **of == Some(region) && is_wanted(node)).count()
@@ -117,7 +117,7 @@ fn reached(report: &Report) -> BTreeMap<&Name, Option<&Name>> {
     nodes.map(|(node, answered)| (node, answered.region.as_ref())).collect()
 }
 
-fn problems(report: &Report) -> Markup {
+fn problems(report: &Report) -> Html {
     let last_lines = report.last_lines();
     let reason = |node: &str, why: &str| {
         last_lines.get(node).cloned().unwrap_or_default().stored_with(&without_quoted_output(why))
@@ -157,7 +157,7 @@ fn problems(report: &Report) -> Markup {
     }
 }
 
-fn requested(request: &Requested, report: &Report) -> Markup {
+fn requested(request: &Requested, report: &Report) -> Html {
     let answers = request.nodes.values();
     let good = answers.clone().filter(|answered| answered.is_good()).count();
     let bad = answers.filter(|answered| answered.failure.is_some()).count();
@@ -182,7 +182,7 @@ fn requested(request: &Requested, report: &Report) -> Markup {
     }
 }
 
-fn answer(node: &str, answered: &Answered, report: &Report) -> Markup {
+fn answer(node: &str, answered: &Answered, report: &Report) -> Html {
     let region = answered.region.as_deref().unwrap_or_default();
     let text = match (answered.status, &answered.failure, answered.message.as_str()) {
         (None, ..) => "no answer".to_owned(),
@@ -232,7 +232,7 @@ fn name(node: &str) -> &str {
     if node == HERE { "this host" } else { node }
 }
 
-fn bar(good: usize, bad: usize, of: usize) -> Markup {
+fn bar(good: usize, bad: usize, of: usize) -> Html {
     let share = |part: usize| (part * 100).checked_div(of).unwrap_or_default();
     html! {
         span.bar {

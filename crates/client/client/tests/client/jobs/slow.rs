@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use antiphon_reach::Absence;
 use rand_chacha::ChaCha8Rng;
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use tokio::time::sleep;
 
 use super::{Site, Us};

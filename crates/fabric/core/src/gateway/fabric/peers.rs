@@ -7,7 +7,7 @@ use std::{
 };
 
 use rand_chacha::ChaCha8Rng;
-use rand_core::RngCore;
+use rand_core::Rng;
 
 use crate::{Config, Epoch, GatewayId, Hello, LinkId, RegionId, gateway::fabric::peer::Peer};
 

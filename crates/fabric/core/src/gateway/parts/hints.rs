@@ -382,7 +382,7 @@ impl Hinting {
             ..Hints::default()
         };
         // All siblings have the same list, so only one advertises its changes.
-        let list = Some(nodes).filter(|_| self.reads || !local.last_poll_date().is_zero());
+        let list = (self.reads || !local.last_poll_date().is_zero()).then_some(nodes);
         for (collective, known) in local.collectives() {
             let disconnected = list.map_or(0, |list| list.absent(collective));
             let by_list = list.and_then(|list| list.expected_by_list(collective));

@@ -138,7 +138,7 @@ impl Open {
         }
         let about = file.metadata()?;
         let mut bytes = about.len();
-        let mut last = [b'\n'];
+        let mut last = *b"\n";
         if bytes > 0 {
             file.read_exact_at(&mut last, bytes - 1)?;
         }

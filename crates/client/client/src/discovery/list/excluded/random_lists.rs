@@ -4,7 +4,7 @@ use std::path::Path;
 
 use antiphon_wire::Identity;
 use rand_chacha::ChaCha8Rng;
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use super::Excluded;
