@@ -43,7 +43,7 @@ class Traffic:
     def with_headers(self) -> int:
         return self.payload + HEADER_BYTES * self.packets
 
-    def since(self, before: "Traffic") -> "Traffic":
+    def since(self, before: Traffic) -> Traffic:
         if self.connections != before.connections:
             raise Failure("links were lost or replaced during the measurement")
         return Traffic(self.payload - before.payload, self.packets - before.packets, self.connections)

@@ -20,17 +20,20 @@ jobs:
       matrix:
         architecture: [amd64, arm64]
     env:
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
       DEB_MAINTAINER: ${{ vars.DEB_MAINTAINER }}
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - run: deploy/release/settings >>"$GITHUB_ENV"
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: sudo .ci/debian-packages rpmbuild
       - if: matrix.architecture == 'arm64'
-        run: rustup target add aarch64-unknown-linux-gnu && sudo .ci/arm64-tools --install
+        run: sudo .ci/arm64-tools --install
       - run: make release ARCH=${{ matrix.architecture }} RELEASE_FOLDER=target/dist
       - uses: actions/upload-artifact@v6
         with:
@@ -53,6 +56,9 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           path: target
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - run: deploy/release/settings >>"$GITHUB_ENV"
       - run: sudo .ci/debian-packages skopeo
       - run: tools=$(.ci/deploy-tools) && echo "HELM=$tools/bin/helm" >>"$GITHUB_ENV"

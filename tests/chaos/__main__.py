@@ -125,7 +125,7 @@ def main() -> int:
         # Only a complete run has missed its planted fault. One that was interrupted may not have got that far.
         has_gone_wrong = planted is not None and planted not in report.failures
     # CancelledError is not an Exception. It does not come from Ctrl-C, which asyncio.run turns into KeyboardInterrupt.
-    except (Exception, asyncio.CancelledError):
+    except Exception, asyncio.CancelledError:
         traceback.print_exc()
         has_gone_wrong = True
         return 3

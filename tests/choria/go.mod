@@ -1,9 +1,9 @@
 module antiphon/tests/choria
 
-go 1.25.0
+go 1.27.0
 
 require (
-	github.com/choria-io/fisk v0.8.3
+	github.com/choria-io/fisk v0.9.0
 	github.com/choria-io/go-choria v0.30.0
 )
 

@@ -63,7 +63,7 @@ class Connection:
                     self.writer.write(b"PONG\r\n")
                 elif word == b"INFO" and json.loads(rest).get("ldm"):
                     self.leaving.set()
-        except (OSError, asyncio.IncompleteReadError):
+        except OSError, asyncio.IncompleteReadError:
             pass
         self.leaving.set()
 
@@ -82,7 +82,7 @@ class Member:
             connection = Connection(self.subject, self.on_message)
             try:
                 await asyncio.wait_for(connection.open(self.host, self.tls), 5)
-            except (TimeoutError, OSError):
+            except TimeoutError, OSError:
                 await asyncio.sleep(0.1)
                 continue
             self.connections.append(connection)

@@ -10,7 +10,6 @@ import time
 from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 from . import choria
 from .namespace import Namespace, end_with_parent
@@ -22,8 +21,6 @@ CLOSED_PORT = 8001
 # The seconds in which a broker must start, and in which the first answer must arrive.
 START_TIMEOUT = 75
 LOG_LINES = 15
-
-Result = TypeVar("Result")
 
 
 class Failure(Exception):
@@ -146,7 +143,7 @@ class Site:
             f"{file.stem}: {line}" for file in files for line in file.read_text().splitlines()[-LOG_LINES:]
         )
 
-    async def run(self, script: Callable[["Site"], Awaitable[Result]]) -> Result:
+    async def run[Result](self, script: Callable[[Site], Awaitable[Result]]) -> Result:
         async with self.tasks:
             result = await script(self)
             for task in self.background:
@@ -173,7 +170,9 @@ async def discard(stream: choria.Stream) -> None:
         pass
 
 
-def run(script: Callable[[Site], Awaitable[Result]], system: System, programs: Programs, regions: int = 2) -> Result:
+def run[Result](
+    script: Callable[[Site], Awaitable[Result]], system: System, programs: Programs, regions: int = 2
+) -> Result:
     """Runs a script on a site of its own. Call it in a process of its own. An error has the logs as its note."""
     end_with_parent()
     with tempfile.TemporaryDirectory(prefix="antiphon-lines-") as folder:

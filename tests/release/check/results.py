@@ -53,7 +53,7 @@ def load(step: Step) -> Result | None:
     """Returns the result of a step, unless its inputs have changed since."""
     try:
         result = Result(**json.loads(file_of(step).read_text()))
-    except (FileNotFoundError, ValueError, TypeError):
+    except FileNotFoundError, ValueError, TypeError:
         return None
     return result if result.inputs == inputs_of(step) else None
 

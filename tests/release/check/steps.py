@@ -29,7 +29,7 @@ class Step:
     # The areas that it reads, besides the files that all steps depend on.
     inputs: Set[Area] = frozenset()
     # The steps that compile what it runs.
-    builds: tuple["Step", ...] = ()
+    builds: tuple[Step, ...] = ()
     # True if it installs Debian's packages or packs ours. Such steps never run side by side, because they would
     # contend for apt's lock and for folders in target.
     packs: bool = False
