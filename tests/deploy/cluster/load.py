@@ -188,6 +188,8 @@ class Load:
         for name, text in secret.items():
             (folder / name).write_text(text)
         tls = ssl.create_default_context(cafile=folder / "ca.crt")
+        # Like Choria's programs, accept the test's certificates, which have no key identifiers.
+        tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
         tls.load_cert_chain(folder / "tls.crt", folder / "tls.key")
 
         def sign(request):

@@ -108,7 +108,8 @@ class Node:
 
         names = f"DNS:kubernetes,DNS:kubernetes.default,DNS:kubernetes.default.svc,IP:{API},IP:{ADDRESS},IP:127.0.0.1"
         made = ["-newkey", "rsa:2048", "-nodes", "-days", "2"]
-        openssl("req", "-x509", *made, "-subj", "/CN=cluster", "-keyout", "ca.key", "-out", "ca.crt")
+        usage = ["-addext", "keyUsage=critical,keyCertSign"]
+        openssl("req", "-x509", *made, *usage, "-subj", "/CN=cluster", "-keyout", "ca.key", "-out", "ca.crt")
         openssl(
             *("req", "-x509", *made, "-subj", "/CN=kube-apiserver", "-keyout", "api.key", "-out", "api.crt"),
             *(
