@@ -17,14 +17,13 @@ import subprocess
 import sys
 import time
 from collections.abc import Awaitable, Callable
-from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
 from fleet import BROKERS, Layout, connect
 from lines.choria import BROADCAST, CALLER, Client, answered
-from lines.namespace import end_with_parent, missing_requirement
+from lines.namespace import child_processes, end_with_parent, missing_requirement
 from lines.relay import Line
 from lines.site import Failure, Programs, Site, run
 from lines.systems import BROKER, HOME, System
@@ -139,7 +138,7 @@ async def on_line(slow_down: Slowing, seconds: float, site: Site) -> str:
 
 def measure_lines(programs: Programs, seconds: float) -> None:
     print("| line | commands | false alarms | answers missed | median | slowest |\n|---|--:|--:|--:|--:|--:|")
-    with ProcessPoolExecutor(len(LINES)) as pool:
+    with child_processes(len(LINES)) as pool:
         scripts = ((partial(on_line, line, seconds), regions) for line, regions in LINES.items())
         for row in [pool.submit(run, script, System.ANTIPHON, programs, regions) for script, regions in scripts]:
             print(row.result(), flush=True)
@@ -163,7 +162,7 @@ def measure_count(programs: Programs, searches: int) -> None:
     print("| line | whole | exit code 2 | partial without it | median | slowest |\n|---|--:|--:|--:|--:|--:|")
     failed = []
     for name, line in COUNTED_LINES.items():
-        with ProcessPoolExecutor(1) as pool:
+        with child_processes(1) as pool:
             results = pool.submit(run, partial(search_many, line, searches), System.ANTIPHON, programs).result()
         whole = sum(ended.code == 0 and ended.output.count(".us.") == COUNTED_NODES for ended in results)
         admitted = sum(ended.code == 2 for ended in results)

@@ -8,11 +8,11 @@ import os
 import sys
 import tempfile
 from collections.abc import Iterator
-from concurrent.futures import Future, ProcessPoolExecutor
+from concurrent.futures import Future
 from dataclasses import dataclass
 from pathlib import Path
 
-from lines.namespace import missing_requirement
+from lines.namespace import child_processes, missing_requirement
 from lines.site import Failure, Programs, Site, run
 from lines.systems import MAX_PENDING, System
 
@@ -55,7 +55,7 @@ def measure(rows: list[Row], columns: list[Column]) -> Iterator[Run]:
     together = [(row, column) for row in rows for column in columns if not row.alone]
     in_turn = [[(row, column)] for row in rows for column in columns if row.alone]
     for group in filter(None, [together, *in_turn]):
-        with ProcessPoolExecutor(len(group)) as pool:
+        with child_processes(len(group)) as pool:
             futures = [pool.submit(measure_once, row, column) for row, column in group]
         for (row, column), future in zip(group, futures, strict=True):
             measured = outcome(row, column, future)

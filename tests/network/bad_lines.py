@@ -6,11 +6,10 @@ Needs root, ip and openssl. Where something is missing, it reports that and exit
 
 import os
 import sys
-from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from lines.choria import Request, answered
-from lines.namespace import missing_requirement
+from lines.namespace import child_processes, missing_requirement
 from lines.relay import Line
 from lines.site import Failure, Programs, Site, run
 from lines.systems import System
@@ -73,7 +72,7 @@ def main() -> int:
         print(f"bad lines were not tested: {reason}", file=sys.stderr)
         return 77
     programs = Programs(Path(sys.argv[1]).resolve(), Path(os.environ["NATS_SERVER"]).resolve())
-    with ProcessPoolExecutor(len(TESTS)) as pool:
+    with child_processes(len(TESTS)) as pool:
         runs = {test.__name__: pool.submit(run, test, System.ANTIPHON, programs) for test in TESTS}
     errors = {name: error for name, future in runs.items() if (error := future.exception())}
     for name, error in errors.items():

@@ -3,12 +3,14 @@
 import contextlib
 import ctypes
 import fcntl
+import multiprocessing
 import os
 import shutil
 import signal
 import struct
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 CLONE_NEWNET = 0x40000000
@@ -41,6 +43,11 @@ def missing_requirement() -> str | None:
 def end_with_parent() -> None:
     """Makes the kernel kill this process when its parent ends, however that happens."""
     check(LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL), "prctl")
+
+
+def child_processes(count: int) -> ProcessPoolExecutor:
+    """Returns a pool of this process's own children. With a fork server between, `end_with_parent` has no effect."""
+    return ProcessPoolExecutor(count, multiprocessing.get_context("fork"))
 
 
 def check(result: int, call: str) -> None:
