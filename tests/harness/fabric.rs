@@ -336,7 +336,7 @@ async fn links(gateway: &Gateway) -> usize {
 }
 
 /// Returns the path of the `antiphon` binary: the one in the variable `ANTIPHON`, or else that of
-/// the same build. Cargo puts it beside a benchmark, and one folder above a test.
+/// the same build. Cargo puts it beside a benchmark, and in a folder above a test.
 ///
 /// # Panics
 /// If the binary has not been built.
@@ -346,8 +346,7 @@ pub fn program() -> PathBuf {
         return crate::workspace_root().join(path);
     }
     let own = std::env::current_exe().expect("a program has a path");
-    let folders = own.ancestors().skip(1).take(2);
-    let found = folders.map(|folder| folder.join("antiphon")).find(|path| path.exists());
+    let found = own.ancestors().map(|folder| folder.join("antiphon")).find(|path| path.is_file());
     let program = found.unwrap_or_else(|| PathBuf::from("target/debug/antiphon"));
     assert!(program.exists(), "{} is missing: run `make test`", program.display());
     program

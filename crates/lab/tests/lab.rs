@@ -14,13 +14,11 @@ use toml::Table;
 
 const LONG: Duration = Duration::from_secs(30);
 
-/// Returns the path of the example `stand_in`. `cargo test` builds it next to this test.
+/// Returns the path of the example `stand_in`. `cargo test` puts it in a folder above this test.
 fn stand_in() -> PathBuf {
     let test = env::current_exe().expect("a test knows its own path");
-    let target = test.parent().and_then(Path::parent).expect("tests are in target/debug/deps");
-    let program = target.join("examples/stand_in");
-    assert!(program.is_file(), "cargo test -p antiphon-lab builds {}", program.display());
-    program
+    let mut places = test.ancestors().map(|folder| folder.join("examples/stand_in"));
+    places.find(|path| path.is_file()).expect("cargo test -p antiphon-lab builds the example")
 }
 
 fn small(dir: &Path) -> Options {
