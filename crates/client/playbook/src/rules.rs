@@ -26,6 +26,9 @@ pub enum Revision {
     /// 0.11.0.
     #[serde(rename = "0.11.0")]
     V0_11,
+    /// 0.12.0.
+    #[serde(rename = "0.12.0")]
+    V0_12,
 }
 
 impl Rules {
@@ -41,6 +44,6 @@ impl Rules {
 
 impl Default for Rules {
     fn default() -> Self {
-        Self { revision: Revision::V0_11, follows_only_if_written: false }
+        Self { revision: Revision::V0_12, follows_only_if_written: false }
     }
 }

@@ -124,7 +124,7 @@ fn step_waits_as_long_as_its_command_may_run() {
 #[test]
 fn run_without_a_record_has_the_oldest_rules() {
     let mut stored = json!(Setup::default());
-    assert_eq!(stored["rules"], json!({"revision": "0.11.0"}));
+    assert_eq!(stored["rules"], json!({"revision": "0.12.0"}));
 
     stored.as_object_mut().unwrap().remove("rules");
 

@@ -28,7 +28,7 @@ impl Site {
     async fn store_as_released(&self, job: &str) {
         let file = self.file_of(job).await;
         let stored = fs::read_to_string(&file).unwrap();
-        let record = r#","revision":"0.11.0""#;
+        let record = r#","revision":"0.12.0""#;
         assert!(stored.contains(record), "{stored}");
         fs::write(file, stored.replace(record, "")).unwrap();
 

@@ -91,7 +91,7 @@ async fn failures_that_an_older_release_has_stored_do_not_stop_its_job() {
     site.run_with_options(&format!("{line} --limit 4 --stop-at 100%")).await;
     let file = site.file_of("old").await;
     let stored = fs::read_to_string(&file).unwrap();
-    fs::write(file, stored.replace(r#","revision":"0.11.0""#, "")).unwrap();
+    fs::write(file, stored.replace(r#","revision":"0.12.0""#, "")).unwrap();
 
     let ended = site.run_with_options(&line).await;
 

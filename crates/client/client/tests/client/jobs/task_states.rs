@@ -107,7 +107,7 @@ async fn refusal_that_0_7_0_has_stored_as_a_failure_is_asked_again() {
     let file = site.file_of("x").await;
     let message = json!({"text": "the task was started by another caller", "nodes": ["a"]});
     let records = format!("{}\n{}\n", json!({"failed": ["a"]}), json!({"message": message}));
-    let stored = fs::read_to_string(&file).unwrap().replace(r#","revision":"0.11.0""#, "");
+    let stored = fs::read_to_string(&file).unwrap().replace(r#","revision":"0.12.0""#, "");
     fs::write(&file, stored + &records).unwrap();
     machines::with("a", |machine| machine.is_busy = false);
 

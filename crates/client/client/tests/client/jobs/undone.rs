@@ -30,7 +30,7 @@ async fn failed_on_a(set_up: impl FnOnce()) -> (Site, String) {
 /// Rewrites the job as a release has stored it, which has lacked these records.
 async fn downgrade(site: &Site, format: &str, lacking: &[&str]) {
     let file = site.file_of("x").await;
-    let text = fs::read_to_string(&file).unwrap().replace(r#","revision":"0.11.0""#, "");
+    let text = fs::read_to_string(&file).unwrap().replace(r#","revision":"0.12.0""#, "");
     let text = text.replace(r#"{"undone":"#, r#"{"failed":"#).replace("job.v3", format);
     let text =
         text.replace(UNDONE, "its steps were undone, because the run has failed or was stopped");
