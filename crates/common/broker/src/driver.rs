@@ -1,19 +1,19 @@
 //! The adapter's task: connects, serves the connection until it ends, and connects again.
 
+mod attempts;
 mod backoff;
 
 use antiphon_errors::with_sources;
-use tokio::{
-    sync::watch,
-    time::{Instant, sleep},
-};
+use antiphon_https::tcp::SERVER_HEAD_START;
+use tokio::{sync::watch, time::Instant};
 
+use self::attempts::{Attempts, EndedAttempt};
 use self::backoff::Backoff;
 pub(crate) use self::backoff::jittered;
 use crate::{
     budget::MemoryBudget,
     config::BrokerConfig,
-    connection::{Dialled, Ended, Outcome, Pump, Toward, dial},
+    connection::{Dialled, Ended, Outcome, Pump},
     limits::Limits,
     port::BrokerEvent,
     port_end::{PortEnd, Stop},
@@ -66,15 +66,22 @@ impl Driver {
         }
     }
 
-    /// Tries one server after the other until a log-in succeeds.
+    /// Tries the servers in turn until a log-in succeeds. A server that does not respond keeps its whole time
+    /// limit, but the next one does not wait for that.
     async fn connect(&mut self) -> Result<Dialled, Stop> {
         let mut left_in_round = 0_usize;
+        let mut attempts = Attempts::default();
         loop {
             // Wait until the caller has read the earlier events, so that failed attempts do not
             // pile up.
             self.port.offline_until_events_sent().await?;
-            let pause = self.backoff.next_pause(self.port.state.servers.count());
-            self.port.offline_until(sleep(pause)).await?;
+            let resume_at =
+                Instant::now() + self.backoff.next_pause(self.port.state.servers.count());
+            while let Some(ended) = self.port.offline_until(attempts.next_by(resume_at)).await? {
+                if let Some(dialled) = self.on_attempt_ended(ended) {
+                    return Ok(dialled);
+                }
+            }
             if left_in_round == 0 {
                 self.look_up().await?;
                 left_in_round = self.port.state.servers.count().max(1);
@@ -82,16 +89,34 @@ impl Driver {
             left_in_round -= 1;
             // None while DNS names no server, which `look_up` has reported.
             let Some(server) = self.port.state.servers.take_turn() else { continue };
-            let url = server.url.to_string();
-            match self.port.offline_until(dial(server, Toward::Any, &self.config)).await? {
-                Ok(dialled) => return Ok(dialled),
-                Err(error) => {
-                    let reason = with_sources(&error);
-                    tracing::debug!(url, reason, "cannot connect");
-                    self.port.state.report(BrokerEvent::ConnectFailed { server: url, reason });
-                }
+            if !attempts.begin(server, &self.config) {
+                continue;
+            }
+            let ended = if attempts.len() < self.port.state.servers.count() {
+                self.port
+                    .offline_until(attempts.next_by(Instant::now() + SERVER_HEAD_START))
+                    .await?
+            } else {
+                self.port.offline_until(attempts.next()).await?
+            };
+            if let Some(dialled) = ended.and_then(|ended| self.on_attempt_ended(ended)) {
+                return Ok(dialled);
             }
         }
+    }
+
+    /// Returns the connection of an attempt that has succeeded, and reports one that has failed.
+    fn on_attempt_ended(&mut self, ended: EndedAttempt) -> Option<Dialled> {
+        let EndedAttempt { url, is_repetition, result } = ended;
+        let reason = match result {
+            Ok(dialled) => return Some(*dialled),
+            Err(reason) => reason,
+        };
+        tracing::debug!(url, reason, "cannot connect");
+        if !is_repetition {
+            self.port.state.report(BrokerEvent::ConnectFailed { server: url, reason });
+        }
+        None
     }
 
     /// Looks up the servers in DNS, if SRV records are configured. If there is no answer, the known

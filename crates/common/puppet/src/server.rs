@@ -33,6 +33,9 @@ const REASON_BYTES_MAX: usize = 500;
 /// The timeout for reading that reason.
 const REASON_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The time that each of several servers has to accept a connection.
+const CHOICE_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The default of [`Server::with_patience`].
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -173,6 +176,13 @@ impl Server {
     fn at(url: String, tls: &Certificates) -> Self {
         let config = broker_client_config(&tls.trust, tls.own.as_ref());
         Self { url, client: Client::new(Some(Arc::new(config))), patience: PATIENCE }
+    }
+
+    /// Returns the client for the first of several equivalent servers that responds, or else for the very first.
+    /// All must have the same certificates.
+    pub async fn first_responding(servers: Vec<Self>) -> Option<Self> {
+        let client = servers.first()?.client.clone();
+        client.choose_server(servers, |server| server.url.clone(), CHOICE_TIMEOUT).await
     }
 
     /// Sets how long each request may wait for a busy server: one that answers 503, with the time

@@ -14,6 +14,7 @@ use crate::error::Error;
 use crate::proxy::Proxies;
 use crate::redirect;
 use crate::stream::Server;
+use crate::tcp;
 use crate::time::{Deadline, TimeLimit};
 
 /// The most redirects that are followed for one request.
@@ -57,6 +58,28 @@ impl Client {
         }
         let server = Server::of(url, self.tls.as_ref())?;
         Connection::over(server.connect_after_look_up(limit).await?).await
+    }
+
+    /// Returns the first of several equivalent servers that accepts a connection within `limit`, or else the very
+    /// first one. `url` returns the address of each. A single server is not contacted.
+    pub async fn choose_server<S>(
+        &self,
+        servers: Vec<S>,
+        url: impl Fn(&S) -> String,
+        limit: Duration,
+    ) -> Option<S> {
+        let mut chosen = 0;
+        if servers.len() > 1 {
+            let attempts = servers.iter().map(url).enumerate().map(|(index, url)| async move {
+                let url = url.parse().map_err(drop)?;
+                self.connect(&url, limit).await.map(|_| index).map_err(drop)
+            });
+            chosen = tcp::first_server(attempts.collect::<Vec<_>>())
+                .await
+                .and_then(Result::ok)
+                .unwrap_or(0);
+        }
+        servers.into_iter().nth(chosen)
     }
 
     /// Sends a request over a new connection. Its URL must be absolute. Returns the answer whatever

@@ -1,10 +1,13 @@
 //! Connections to a name that may have several addresses, some of which may not answer.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::io::{Error, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -15,6 +18,18 @@ use crate::error::plain;
 /// The time that an address is tried alone before the next one is tried in parallel (RFC 8305,
 /// section 5).
 const HEAD_START: Duration = Duration::from_millis(250);
+/// The time after which the next server is tried beside one that has not completed its handshake. The first one
+/// is not abandoned, because all of them may be behind a slow line.
+pub const SERVER_HEAD_START: Duration = Duration::from_secs(2);
+
+/// The reasons why no address of a name has completed a handshake.
+#[derive(Debug)]
+pub struct Failures<E> {
+    /// The addresses that accepted no connection.
+    pub unreachable: Vec<(SocketAddr, Error)>,
+    /// The addresses at which the handshake failed.
+    pub refused: Vec<(SocketAddr, E)>,
+}
 
 /// Returns the address of this machine for itself: 127.0.0.1, or ::1 without IPv4.
 pub fn loopback() -> IpAddr {
@@ -62,17 +77,11 @@ fn in_turn(addresses: Vec<SocketAddr>, first: usize) -> VecDeque<SocketAddr> {
     }
 }
 
-/// Opens a TCP connection to a name. Each address has the time `limit`, after the look-up.
+/// Opens a TCP connection to a name, and completes a handshake over it. Each address has the time `limit` to
+/// connect, after the look-up. The caller must limit the time of the handshakes.
 ///
-/// Returns an error if the name has no address or none answered. It names each address with its
-/// error, unless there is only one.
-pub async fn open(place: (&str, u16), limit: Duration) -> Result<TcpStream, Error> {
-    open_with(place, limit, std::future::ready).await
-}
-
-/// Opens a TCP connection to a name as [`open`] does, and completes a handshake over it. At all
-/// addresses but the last, the handshake must also end within `limit`, or the next address is tried.
-/// Returns the result of the first handshake that ends, even if that is an error.
+/// Returns the result of the first handshake that ends, even if that is an error. Fails if the name has no
+/// address or none answered. That error names each address with its reason, unless there is only one.
 pub async fn open_with<T, F>(
     place: (&str, u16),
     limit: Duration,
@@ -87,7 +96,7 @@ where
 /// Connects as [`open_with`] does, to addresses that are already known. `prepare` sets the options
 /// of each socket before it connects.
 pub async fn open_any<T, F>(
-    mut addresses: VecDeque<SocketAddr>,
+    addresses: VecDeque<SocketAddr>,
     limit: Duration,
     prepare: impl Fn(&TcpSocket) -> Result<(), Error> + Copy + Send + 'static,
     handshake: impl Fn(TcpStream) -> F,
@@ -100,22 +109,87 @@ where
         prepare(&socket)?;
         within(limit, socket.connect(address)).await
     };
-    let mut failed = Vec::new();
+    let handshake = |stream, _| handshake(stream).map(Ok::<_, Infallible>);
+    let greeted = first_handshake(addresses, attempt, handshake).await;
+    greeted.map_err(|failures| of_all(failures.unreachable))
+}
+
+/// Returns the first handshake that succeeds at one of these addresses. Each has the time `limit` to connect.
+/// The handshakes must limit their own time.
+pub async fn log_in<T, E, F>(
+    addresses: VecDeque<SocketAddr>,
+    limit: Duration,
+    handshake: impl Fn(TcpStream, SocketAddr) -> F,
+) -> Result<T, Failures<E>>
+where
+    F: Future<Output = Result<T, E>>,
+{
+    first_handshake(addresses, |address| within(limit, TcpStream::connect(address)), handshake)
+        .await
+}
+
+/// Connects to one address after the other, until a handshake succeeds. The kernel of a frozen server still accepts
+/// connections, so a handshake has only [`SERVER_HEAD_START`] for itself.
+async fn first_handshake<T, E, C, F>(
+    mut addresses: VecDeque<SocketAddr>,
+    connect: impl Fn(SocketAddr) -> C,
+    handshake: impl Fn(TcpStream, SocketAddr) -> F,
+) -> Result<T, Failures<E>>
+where
+    C: Future<Output = Result<TcpStream, Error>> + Send + 'static,
+    F: Future<Output = Result<T, E>>,
+{
+    let mut failures = Failures { unreachable: Vec::new(), refused: Vec::new() };
+    let mut handshakes = FuturesUnordered::new();
+    let mut is_due = true;
     loop {
-        let (stream, address) = match first(&mut addresses, attempt).await {
-            Ok(connected) => connected,
-            Err(others) => {
-                failed.extend(others);
-                return Err(of_all(failed));
+        let has_more = !addresses.is_empty();
+        let next = async {
+            if !is_due {
+                sleep(SERVER_HEAD_START).await;
             }
+            first(&mut addresses, &connect).await
         };
-        let greeting = handshake(stream);
-        if addresses.is_empty() {
-            return Ok(greeting.await);
-        }
-        match timeout(limit, greeting).await {
-            Ok(greeted) => return Ok(greeted),
-            Err(_) => failed.push((address, late())),
+        is_due = tokio::select! {
+            Some((address, result)) = handshakes.next() => match result {
+                Ok(greeted) => return Ok(greeted),
+                Err(error) => {
+                    failures.refused.push((address, error));
+                    true
+                }
+            },
+            connected = next, if has_more => {
+                match connected {
+                    Ok((stream, address)) => {
+                        let greeting = Box::pin(handshake(stream, address));
+                        handshakes.push(async move { (address, greeting.await) });
+                    }
+                    Err(failed) => failures.unreachable.extend(failed),
+                }
+                false
+            }
+            else => return Err(failures),
+        };
+    }
+}
+
+/// Returns the result of the first of several servers that responds. The next one is tried as soon as an attempt
+/// has failed, or has taken [`SERVER_HEAD_START`]. Returns the last error if all fail, and `None` without servers.
+pub async fn first_server<T, E>(
+    attempts: impl IntoIterator<Item: Future<Output = Result<T, E>>>,
+) -> Option<Result<T, E>> {
+    let mut waiting = attempts.into_iter().collect::<VecDeque<_>>();
+    let mut trying = FuturesUnordered::new();
+    let mut failed = None;
+    loop {
+        trying.extend(waiting.pop_front());
+        tokio::select! {
+            ended = trying.next() => match ended {
+                Some(Ok(value)) => return Some(Ok(value)),
+                Some(Err(error)) => failed = Some(Err(error)),
+                None => return failed,
+            },
+            () = sleep(SERVER_HEAD_START), if !waiting.is_empty() => {}
         }
     }
 }
@@ -133,15 +207,6 @@ pub(crate) fn of_all(mut failed: Vec<(SocketAddr, Error)>) -> Error {
     }
 }
 
-/// Opens a TCP connection to the first address that answers. Each address has the time `limit`. The
-/// addresses that failed and the one that answered are removed from `addresses`.
-pub async fn connect(
-    addresses: &mut VecDeque<SocketAddr>,
-    limit: Duration,
-) -> Result<(TcpStream, SocketAddr), Vec<(SocketAddr, Error)>> {
-    first(addresses, |address| within(limit, TcpStream::connect(address))).await
-}
-
 /// Waits for a connection to one address, and limits the time for it.
 pub(crate) async fn within<T>(
     limit: Duration,
@@ -154,8 +219,8 @@ fn late() -> Error {
     Error::new(ErrorKind::TimedOut, "no answer in time")
 }
 
-/// Connects as [`connect`] does, with a function that connects to one address. The function limits
-/// its own time, and may include a handshake.
+/// Connects to the first address that answers, with a function that limits its own time, and may include a
+/// handshake. The addresses that failed and the one that answered are removed from `addresses`.
 pub(crate) async fn first<T, F>(
     addresses: &mut VecDeque<SocketAddr>,
     attempt: impl Fn(SocketAddr) -> F,
@@ -199,6 +264,13 @@ mod tests {
     use super::*;
 
     const LIMIT: Duration = Duration::from_secs(30);
+
+    async fn connect(
+        addresses: &mut VecDeque<SocketAddr>,
+        limit: Duration,
+    ) -> Result<(TcpStream, SocketAddr), Vec<(SocketAddr, Error)>> {
+        first(addresses, |address| within(limit, TcpStream::connect(address))).await
+    }
 
     fn addresses(texts: &[&str]) -> Vec<SocketAddr> {
         texts.iter().map(|text| text.parse().unwrap()).collect()
@@ -253,8 +325,24 @@ mod tests {
             stream.peer_addr().unwrap()
         };
         let addresses = VecDeque::from([silent, alive]);
-        let answered = open_any(addresses, Duration::from_millis(100), |_| Ok(()), handshake).await;
+        let answered = open_any(addresses, Duration::MAX, |_| Ok(()), handshake).await;
         assert_eq!(answered.unwrap(), alive);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_server_is_not_abandoned_when_the_next_is_tried() {
+        let answer_after = |(name, seconds)| async move {
+            sleep(Duration::from_secs(seconds)).await;
+            if name == "refusing" { Err(name) } else { Ok(name) }
+        };
+        for (servers, first) in [
+            ([("slow", 5), ("silent", 1000)], Ok("slow")),
+            ([("silent", 1000), ("slow", 5)], Ok("slow")),
+            ([("preferred", 1), ("quick", 0)], Ok("preferred")),
+            ([("refusing", 0), ("refusing", 3)], Err("refusing")),
+        ] {
+            assert_eq!(first_server(servers.map(answer_after)).await, Some(first));
+        }
     }
 
     #[tokio::test]

@@ -12,6 +12,7 @@ use anyhow::Context;
 use futures_util::future::join_all;
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, BufReader},
+    net::TcpStream,
     time::timeout,
 };
 use tokio_rustls::{TlsConnector, rustls::pki_types::ServerName};
@@ -101,17 +102,19 @@ impl Probe<'_> {
     }
 
     async fn certname(&self, host: &str) -> anyhow::Result<String> {
-        let mut stream = tcp::open((host, self.client_port), TIMEOUT).await?;
         // The chain is verified below. The handshake would also compare the host name.
-        let tls = BrokerTls::default().client_config(None, Some(self.own))?;
+        let tls =
+            TlsConnector::from(Arc::new(BrokerTls::default().client_config(None, Some(self.own))?));
         let name = ServerName::try_from(host.to_owned())?;
-        let handshake = async move {
+        let handshake = async |mut stream: TcpStream| {
             BufReader::new((&mut stream).take(INFO_BYTES_MAX))
                 .read_line(&mut String::new())
                 .await?;
-            TlsConnector::from(Arc::new(tls)).connect(name, stream).await
+            tls.connect(name.clone(), stream).await
         };
-        let stream = timeout(TIMEOUT, handshake).await.context("no TLS handshake")??;
+        let limited = |stream| timeout(TIMEOUT, handshake(stream));
+        let greeted = tcp::open_with((host, self.client_port), TIMEOUT, limited).await?;
+        let stream = greeted.context("no TLS handshake")??;
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let (leaf, intermediates) = chain.split_first().context("it presents none")?;
         self.trust.verify(leaf, intermediates, UnixTime::now(), Purpose::ServerAuthentication)?;

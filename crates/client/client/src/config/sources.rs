@@ -76,14 +76,6 @@ struct DatabaseTable {
 }
 
 impl SourceSettings {
-    /// Returns the PuppetDBs to ask. Looks them up in DNS if the configuration names none.
-    pub(crate) async fn databases(&self) -> Vec<Database> {
-        match (&*self.databases, &self.records) {
-            ([], Some(records)) => vec![records.look_up().await],
-            (databases, _) => databases.to_vec(),
-        }
-    }
-
     /// Reads the settings of a TOML file. `tls` contains the files for the broker, which are also
     /// used for a PuppetDB without its own.
     pub(super) fn of_toml(root: &Table<'_>, tls: Option<&TlsFiles>) -> Self {
@@ -223,17 +215,20 @@ impl Database {
 }
 
 impl DatabaseRecords {
-    /// Returns the first PuppetDB in DNS, otherwise the one on the first Puppet Server, otherwise
-    /// that on the host `puppet`.
-    async fn look_up(&self) -> Database {
+    /// Returns the servers of one PuppetDB, in the order in which to try them: those in DNS, otherwise those on
+    /// the Puppet Servers, otherwise that on the host `puppet`.
+    pub(crate) async fn look_up(&self) -> Vec<Database> {
+        let at = |host: &str, port| Database::at(host, port, self.tls.as_ref());
         if let Some((databases, servers)) = &self.srv {
-            if let Some(found) = databases.look_up().await.unwrap_or_default().first() {
-                return Database::at(found.host(), found.port(), self.tls.as_ref());
+            let found = databases.look_up().await.unwrap_or_default();
+            if !found.is_empty() {
+                return found.iter().map(|server| at(server.host(), server.port())).collect();
             }
-            if let Some(found) = servers.look_up().await.unwrap_or_default().first() {
-                return Database::at(found.host(), self.port, self.tls.as_ref());
+            let found = servers.look_up().await.unwrap_or_default();
+            if !found.is_empty() {
+                return found.iter().map(|server| at(server.host(), self.port)).collect();
             }
         }
-        Database::at(DEFAULT_HOST, self.port, self.tls.as_ref())
+        vec![at(DEFAULT_HOST, self.port)]
     }
 }

@@ -48,15 +48,14 @@ impl TaskSettings {
         }
     }
 
-    /// Looks up the DNS records, if there are any to look up. Their first server replaces the
-    /// configured one, as in `mco tasks`.
-    pub(crate) async fn look_up(mut self) -> Self {
-        let Some(srv) = &self.srv else { return self };
+    /// Returns the Puppet Servers in DNS. They take precedence over the configured one, as in `mco tasks`.
+    pub(crate) async fn servers_in_dns(&self) -> Vec<String> {
+        let Some(srv) = &self.srv else { return Vec::new() };
         let servers = srv.look_up().await.unwrap_or_default();
-        if let Some(server) = servers.first() {
-            self.server = Some(format!("https://{}:{}", server.host(), server.port()));
-        }
-        self
+        servers
+            .iter()
+            .map(|server| format!("https://{}:{}", server.host(), server.port()))
+            .collect()
     }
 
     /// Returns the settings of a lab. Its modules are in a folder beside `lab.json`, and its nodes

@@ -16,7 +16,7 @@ use serde_json::{Map, Value, json};
 
 use self::selection::Selection;
 use super::Discovered;
-use crate::config::sources::{Database, PORT};
+use crate::config::sources::{Database, PORT, SourceSettings};
 use crate::connection::connect::client_tls;
 
 /// The port of PuppetDB without TLS.
@@ -98,6 +98,17 @@ struct Server {
     /// The address without a path.
     url: String,
     client: Client,
+}
+
+/// Returns the PuppetDBs to ask. If the configuration names none, that is the first server in DNS that responds.
+pub(crate) async fn databases(sources: &SourceSettings) -> Result<Vec<Database>, PuppetDbError> {
+    let ([], Some(records)) = (&*sources.databases, &sources.records) else {
+        return Ok(sources.databases.clone());
+    };
+    let found = records.look_up().await;
+    let Some(first) = found.first() else { return Ok(found) };
+    let client = Server::new(first)?.client;
+    Ok(Vec::from_iter(client.choose_server(found, |it| it.url.clone(), CONNECT_TIMEOUT).await))
 }
 
 /// Returns the nodes that match a filter.

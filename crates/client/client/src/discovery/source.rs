@@ -44,6 +44,8 @@ pub(crate) struct Wanted {
     pub(crate) agent: String,
     /// The agent and the action that the nodes will run. `None` if they are only looked for.
     pub(crate) action: Option<(String, String)>,
+    /// True if the command may change the nodes.
+    pub(crate) is_change: bool,
     /// The conditions in the form that nodes read correctly.
     pub(crate) filter: Filter,
     /// The conditions as the user wrote them, for other sources of nodes.
@@ -63,13 +65,16 @@ impl Source {
                 Ok(discovered)
             }
             Self::PuppetDb { sources, query: Some(query) } => {
-                Ok(puppetdb::ask_all(&sources.databases().await, query).await?)
+                Ok(puppetdb::ask_all(&puppetdb::databases(sources).await?, query).await?)
             }
             Self::PuppetDb { sources, query: None } => match literal_identities(written, agent) {
                 Some(identities) => Ok(literal(identities)?),
-                None => {
-                    Ok(puppetdb::matching(&sources.databases().await, collective, written).await?)
-                }
+                None => Ok(puppetdb::matching(
+                    &puppetdb::databases(sources).await?,
+                    collective,
+                    written,
+                )
+                .await?),
             },
             Self::External { command, options, federations, timeout } => {
                 let question = external::Question {

@@ -165,6 +165,29 @@ async fn a_broker_that_is_not_there_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn brokers_that_never_answer_are_passed_over() {
+    let (server, log, shutdown) = (Server::start().await, Log::default(), CancellationToken::new());
+    node(server.connect_node(&shutdown), "n1.example.net", good, &log).await;
+    let frozen = [0, 1].map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let [first, second] = frozen.each_ref().map(|broker| broker.local_addr().unwrap());
+    let config = server.client_config();
+    let text = std::fs::read_to_string(&config).unwrap();
+    let hosts = "middleware_hosts = ";
+    std::fs::write(&config, text.replace(hosts, &format!("{hosts}{first}, {second}, "))).unwrap();
+
+    // Each command chooses its own order.
+    let commands = (0..6).map(async |_| {
+        let (mut console, _, err) = console();
+        let ping = PingArgs::parse(&["--config", config.to_str().unwrap(), "--expect", "1"]);
+        let exit =
+            ping.run(&mut console, &environment(), async { ExpectedRegions::default() }).await;
+        assert_eq!(code(exit), code(ExitCode::SUCCESS), "{}", err.text());
+    });
+    futures_util::future::join_all(commands).await;
+    shutdown.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn certificate_of_another_ca_is_named_with_its_cure() {
     let server = Server::start().await;
     let other_ca = Authority::new("other");

@@ -1,6 +1,6 @@
 //! Set-up of a connection, from a URL to a finished log-in: TCP, INFO, TLS, CONNECT, PONG.
 
-use std::{collections::VecDeque, io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use antiphon_errors::with_sources;
 use antiphon_https::tcp;
@@ -91,8 +91,10 @@ pub(crate) enum DialError {
 impl DialError {
     /// Combines the errors of all addresses. If some accepted a TCP connection (`refused`), only
     /// their errors are reported.
-    fn of_all(refused: Vec<(SocketAddr, Self)>, failed: Vec<(SocketAddr, Self)>) -> Self {
-        let mut telling = if refused.is_empty() { failed } else { refused };
+    fn of_all(tcp::Failures { unreachable, refused }: tcp::Failures<Self>) -> Self {
+        let unreachable =
+            unreachable.into_iter().map(|(address, error)| (address, Self::Tcp(error)));
+        let mut telling = if refused.is_empty() { unreachable.collect() } else { refused };
         if telling.len() == 1
             && let Some((_, error)) = telling.pop()
         {
@@ -131,30 +133,8 @@ pub(crate) async fn dial(
         Toward::Same(near) => addresses.make_contiguous().sort_by_key(|address| *address != near),
         Toward::Other(left) => addresses.make_contiguous().sort_by_key(|address| *address == left),
     }
-    dial_any(&server, addresses, config).await
-}
-
-async fn dial_any(
-    server: &Server,
-    mut addresses: VecDeque<SocketAddr>,
-    config: &BrokerConfig,
-) -> Result<Dialled, DialError> {
-    let limit = config.connect_timeout;
-    let mut refused = Vec::new();
-    loop {
-        let (stream, address) = match tcp::connect(&mut addresses, limit).await {
-            Ok(connected) => connected,
-            Err(failed) => {
-                let failed =
-                    failed.into_iter().map(|(address, error)| (address, DialError::Tcp(error)));
-                return Err(DialError::of_all(refused, failed.collect()));
-            }
-        };
-        match attempt(stream, address, server, config).await {
-            Ok(dialled) => return Ok(dialled),
-            Err(error) => refused.push((address, error)),
-        }
-    }
+    let attempt = |stream, address| attempt(stream, address, &server, config);
+    tcp::log_in(addresses, limit, attempt).await.map_err(DialError::of_all)
 }
 
 async fn attempt(

@@ -34,7 +34,7 @@ impl Connector {
         connector
     }
 
-    /// Returns a client for the first server in DNS, as in Choria's agent, or for the configured one.
+    /// Returns a client for the first server in DNS that responds, or for the configured one.
     pub(super) async fn connect(
         self: &Arc<Self>,
         server: &PuppetServer,
@@ -43,12 +43,19 @@ impl Connector {
             Some(srv) => srv.look_up().await.unwrap_or_default(),
             None => Vec::new(),
         };
-        let found = found.first().map(|found| format!("https://{}:{}", found.host(), found.port()));
-        let url = found.unwrap_or_else(|| server.url.clone());
+        let urls: Vec<_> =
+            found.iter().map(|it| format!("https://{}:{}", it.host(), it.port())).collect();
         let (connector, tls) = (Arc::clone(self), server.tls.clone());
-        match spawn_blocking(move || connector.certificates(&tls)).await.expect(NOT_CANCELLED) {
-            Ok(certificates) => Server::with_certificates(&url, &certificates),
-            Err(detail) => Err(ServerError::Unreachable { url, detail }),
+        let certificates =
+            spawn_blocking(move || connector.certificates(&tls)).await.expect(NOT_CANCELLED);
+        let certificates = certificates.map_err(|detail| ServerError::Unreachable {
+            url: urls.first().unwrap_or(&server.url).clone(),
+            detail,
+        })?;
+        let in_dns = urls.iter().map(|url| Server::with_certificates(url, &certificates));
+        match Server::first_responding(in_dns.collect::<Result<_, _>>()?).await {
+            Some(server) => Ok(server),
+            None => Server::with_certificates(&server.url, &certificates),
         }
     }
 

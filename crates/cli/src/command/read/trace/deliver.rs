@@ -44,7 +44,7 @@ pub(super) async fn deliver(
     };
     let mut took: Option<Duration> = None;
     let asked = ping(&mut client, &collective, &filter, timing, &mut |pong| match pong {
-        Pong::Answer { sender, delay } if sender == identity => {
+        Pong::Answer { sender, delay, .. } if sender == identity => {
             took = Some(delay);
             Continue::No
         }

@@ -37,17 +37,14 @@ impl TaskSourceArgs {
         environment: &Environment,
     ) -> Result<Source, CommandError> {
         let settings = TaskSettings::of(config, environment)?;
-        let is_named = self.server.is_some() || !self.modules.is_empty();
-        self.choose(config, if is_named { settings } else { settings.look_up().await })
-    }
-
-    fn choose(&self, config: &Config, settings: TaskSettings) -> Result<Source, CommandError> {
         if !self.modules.is_empty() {
             return self.folders(self.modules.clone());
         }
         if let (None, [_, ..]) = (&self.server, &*settings.modules) {
             return self.folders(settings.modules);
         }
+        let in_dns =
+            if self.server.is_none() { settings.servers_in_dns().await } else { Vec::new() };
         let url = self.server.as_ref().or(settings.server.as_ref());
         let url = url.map_or(DEFAULT_SERVER, String::as_str);
         let tls = settings.tls.or_else(|| {
@@ -58,7 +55,12 @@ impl TaskSourceArgs {
             needing: "a Puppet Server",
             missing: "certificates in the configuration; use --modules DIR to read tasks without a server",
         })?;
-        Ok(Source::Server(Server::new(url, &tls).map_err(SourceError::from)?))
+        let in_dns = in_dns.iter().map(|url| Server::new(url, &tls));
+        let in_dns = in_dns.collect::<Result<_, _>>().map_err(SourceError::from)?;
+        Ok(Source::Server(match Server::first_responding(in_dns).await {
+            Some(server) => server,
+            None => Server::new(url, &tls).map_err(SourceError::from)?,
+        }))
     }
 
     /// Returns the source of tasks for commands that do not ask nodes. With `--modules` they need
