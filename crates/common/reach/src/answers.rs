@@ -8,6 +8,7 @@ use antiphon_wire::reach::{
 };
 
 use crate::known::NodeListSource;
+use crate::room::MergedLimits;
 
 /// Limit on the gateways whose answers are kept. Further ones are ignored.
 const GATEWAYS_MAX: usize = 32;
@@ -135,6 +136,18 @@ impl Answers {
     pub(crate) fn carried_to(&self, region: &str) -> Option<u64> {
         let reports = self.carriers.values().filter_map(|it| it.answer.regions.get(region));
         reports.filter_map(|report| report.carried).reduce(u64::saturating_add)
+    }
+
+    /// Returns the rate limits that the gateways report.
+    pub(crate) fn limits(&self) -> MergedLimits {
+        MergedLimits::of(self.latest.values().map(|received| received.answer.limits.as_ref()))
+    }
+
+    /// Returns true if a gateway reports a limit, of which each sibling knows only its own use.
+    pub(crate) fn report_limit(&self) -> bool {
+        let mut reports =
+            self.latest.values().filter_map(|received| received.answer.limits.as_ref());
+        reports.any(|limits| limits.caller.is_some() || !limits.regions.is_empty())
     }
 
     pub(crate) fn receipt_wait(&self) -> Duration {

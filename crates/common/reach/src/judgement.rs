@@ -14,6 +14,7 @@ use crate::answers::Answers;
 use crate::doubt::{Doubt, DoubtCause, DoubtRemedy};
 use crate::judge::{ClientObservations, RegionEvidence, delivery, nodes, replies};
 use crate::known::{KnownNodes, NodeListComparison, NodeListReport};
+use crate::room::MergedLimits;
 use crate::{INTERRUPTED, Missing, MissingRegion};
 
 /// The reason why gateways that are cut off cannot know which regions are missing.
@@ -34,6 +35,7 @@ pub struct Judgement {
     has_mute_gateway: bool,
     /// True if the replies to a search match the attendance of all regions that it was sent to.
     has_all_replies: bool,
+    limits: MergedLimits,
 }
 
 /// One region's part in a request, and the answers to the three questions about it.
@@ -152,6 +154,7 @@ impl Judgement {
             own_region: ranked.iter().find_map(|received| received.answer.region.clone()),
             has_mute_gateway: observed.mute_gateway.is_some(),
             has_all_replies: observed.has_all_replies,
+            limits: answers.limits(),
             ..Self::default()
         };
         judgement.add_known(answers.known_regions());

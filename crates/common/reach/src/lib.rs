@@ -20,6 +20,7 @@ mod known;
 mod missed;
 mod missing;
 mod request;
+mod room;
 mod search;
 
 pub use audience::Audience;
@@ -31,4 +32,5 @@ pub use judgement::{Judgement, NO_REGION_REACHED, Prediction};
 pub use missed::{Absence, MissedNodes};
 pub use missing::{ALL_REGIONS, Missing, MissingRegion, allows};
 pub use request::{Asker, Gateways, Origin, Ping, Reply, RequestKind, Sent, Thoroughness, Wanted};
+pub use room::Room;
 pub use search::{Heard, Outcome, Search, WINDOW};

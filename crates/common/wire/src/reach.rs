@@ -7,6 +7,7 @@
 mod attendance;
 mod count;
 mod known;
+mod limits;
 mod messages;
 
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ pub use self::known::{
     Digest, NamesAnswer, NamesPage, NamesQuery, NamesQuestion, PAGE_NAME_BYTES_MAX, Scope,
     ServerNodes, Tally,
 };
+pub use self::limits::{LimitUsage, Limits};
 pub use self::messages::{Answer, Question};
 use crate::{CallerId, Cluster, Collective, IdError, ReplySubject, RequestId};
 
@@ -135,6 +137,9 @@ pub struct ReachAnswer {
     /// discovery. Empty unless the client wants it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub attendance: BTreeMap<String, Attendance>,
+    /// The rate limits for the `regions`. `None` from a gateway before 0.12.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<Limits>,
 }
 
 /// The reason why a known region is not asked. If gateways differ, the later variant counts.

@@ -11,7 +11,7 @@ use crate::{
     ADJACENCIES_MAX, COLLECTIVES_MAX, FieldError, Problem, SPOKE_LINKS_MAX,
     field::{each, list, micros, name, names, nested, state},
     hello::{endpoint, version},
-    v1,
+    limits, v1,
 };
 
 impl From<&AdvertDraft> for v1::Advert {
@@ -232,6 +232,7 @@ impl From<&Offer> for v1::Offer {
             events: offer.events.as_ref().map(Into::into),
             buckets: offer.buckets.as_ref().map(Into::into),
             observed: offer.observed.iter().map(ToString::to_string).collect(),
+            limits: limits::encode(&offer.limits),
         }
     }
 }
@@ -245,6 +246,7 @@ impl TryFrom<v1::Offer> for Offer {
             events: offer.events.map(|events| nested("events", events)).transpose()?,
             observed: names("observed", &offer.observed, COLLECTIVES_MAX)?,
             buckets: offer.buckets.map(TryInto::try_into).transpose()?,
+            limits: limits::decode(offer.limits)?,
         })
     }
 }

@@ -25,6 +25,7 @@ mod field;
 mod frame;
 mod hello;
 mod hints;
+mod limits;
 mod node_events;
 mod node_query;
 mod order_exchange;

@@ -115,7 +115,9 @@ impl Attempt {
             return false;
         }
         let lacks_trace = judgement.has_remedy(&[DoubtRemedy::Repeat]);
-        let lacks_sibling = answers.carried() < sent.messages
+        // A request that is not sent yet may have to wait for room in a limit.
+        let needs_usage = sent.messages == 0 && answers.report_limit();
+        let lacks_sibling = (answers.carried() < sent.messages || needs_usage)
             && answers.silent_siblings().any(|sibling| sibling.heard_ms.is_some());
         let is_late = self.is_late || (lacks_trace && answers.has_silent_carrier());
         let lacks_answer = answers.as_of().is_none() || lacks_trace || lacks_sibling;

@@ -9,7 +9,7 @@ use antiphon_wire::reach::{Delivery, Unasked};
 use super::{Access, Judgement, Role, Row, Stage};
 use crate::doubt::{Doubt, DoubtRemedy};
 use crate::known::NodeListReports;
-use crate::{MissedNodes, Missing};
+use crate::{MissedNodes, Missing, Room};
 
 impl Judgement {
     /// Returns the parts that the result lacks. Each region has the reason of its first doubt.
@@ -100,6 +100,14 @@ impl Judgement {
             };
             crate::missing::LIMITS.contains(&&**reason)
         })
+    }
+
+    /// Returns the regions that a rate limit may keep messages from, each with the room in the limits.
+    pub fn rooms(&self) -> BTreeMap<String, Room> {
+        let passes_gateway =
+            |row: &Row| !row.is_local && !matches!(row.role, Role::Unaddressed | Role::Excluded);
+        let rows = self.rows.iter().filter(|(_, row)| passes_gateway(row));
+        rows.filter_map(|(name, _)| Some((name.clone(), self.limits.room(name)?))).collect()
     }
 
     /// Returns the known regions to which no gateway sends the request, each with the reason.

@@ -37,6 +37,7 @@ mod joining;
 mod lasting_orders;
 mod leaving;
 mod lifetimes;
+mod limits;
 mod links;
 mod listed;
 mod lost;

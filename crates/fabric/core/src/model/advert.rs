@@ -20,7 +20,7 @@ use crate::model::{
     id::{GatewayId, Incarnation, RegionId},
     node_event::WantedEvents,
     order::Orders,
-    policy::Carriers,
+    policy::{AnnouncedLimits, Carriers},
     release::Release,
     route::SUSPECT_COST,
     spokes::SpokeReport,
@@ -195,6 +195,9 @@ pub struct Offer {
     /// The buckets that the gateway copies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub buckets: Option<CopiedBuckets>,
+    /// The gateway's limits on requests.
+    #[serde(default, skip_serializing_if = "AnnouncedLimits::is_unlimited")]
+    pub limits: AnnouncedLimits,
 }
 
 impl Offer {

@@ -26,7 +26,7 @@ use crate::model::id::RegionId;
 pub use self::{
     follow::Follow,
     pattern::{Pattern, PatternError},
-    rate::{Rate, RateLimits},
+    rate::{ANNOUNCED_REGIONS_MAX, AnnouncedLimits, Rate, RateLimits},
     regions::{Carriers, Halts, NodeNames},
     rule::{Action, CallerProof, PolicyRequest, Rule},
     trial::{Change, Judged},

@@ -30,9 +30,15 @@ impl Buckets {
     /// A name with one message left may send more, and then has to wait longer. Otherwise a
     /// request for more nodes than the burst allows would never pass.
     pub(crate) fn has(&self, name: &str, rate: Rate, now: Duration) -> bool {
+        self.used(name, rate, now) < rate.burst.max(1)
+    }
+
+    /// Returns the number of messages that are missing from a name's bucket.
+    pub(crate) fn used(&self, name: &str, rate: Rate, now: Duration) -> u32 {
         let name = if self.is_admitted(name, now) { name } else { OTHERS };
         let debt = self.full_at.get(name).map_or(Duration::ZERO, |at| at.saturating_sub(now));
-        debt + rate.interval() <= rate.interval().saturating_mul(rate.burst.max(1))
+        u32::try_from(debt.as_nanos().div_ceil(rate.interval().as_nanos().max(1)))
+            .unwrap_or(u32::MAX)
     }
 
     /// Takes `count` messages out of a name's bucket.

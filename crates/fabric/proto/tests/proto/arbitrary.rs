@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use antiphon_core::policy::{AnnouncedLimits, Rate, RateLimits};
 use antiphon_core::{
     Accept, Ack, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Answer, AnswerPart, Beacon,
     Body, CollectiveHints, Control, Creator, DropReason, EndToEnd, Endpoint, Epoch, Filter, Frame,
@@ -306,7 +307,12 @@ pub(crate) fn draft() -> impl Strategy<Value = AdvertDraft> {
                         .map(|from| (from.as_str().parse().unwrap(), from.clone()))
                         .collect(),
                 });
-                AdvertContent::Offer(Offer { collectives, observed, events, buckets })
+                let limits = events.as_ref().map_or(AnnouncedLimits::Unannounced, |events| {
+                    let rate = Rate { per_second: 10, burst: 50 };
+                    let regions = events.from.iter().map(|from| (from.clone(), rate)).collect();
+                    AnnouncedLimits::of(RateLimits { regions, ..RateLimits::default() })
+                });
+                AdvertContent::Offer(Offer { collectives, observed, events, buckets, limits })
             }),
         hints().prop_map(|hints| AdvertContent::Hints(Arc::new(hints))),
         part().prop_map(|part| AdvertContent::HintsPart(Arc::new(part))),

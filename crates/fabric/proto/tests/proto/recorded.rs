@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use antiphon_core::policy::{AnnouncedLimits, Rate, RateLimits};
 use antiphon_core::regions::{ListComparisonMessage, OperatorKey, SealedEntry, Signature};
 use antiphon_core::{
     Accept, Ack, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Answer, AnswerPart,
@@ -439,8 +440,18 @@ fn statements() -> Vec<(&'static str, Statement)> {
     let [spoke_links, absent] = [report, absent].map(|it| AdvertContent::SpokeLinks(it.into()));
     let present = Topology { presence, ..topology.clone() };
     let collectives = BTreeSet::from(["mcollective".parse().unwrap()]);
-    let offer = Offer { collectives: collectives.clone(), ..Offer::default() };
-    let observed = Offer { observed: collectives, ..Offer::default() };
+    let unannounced = Offer { limits: AnnouncedLimits::Unannounced, ..Offer::default() };
+    let offer = Offer { collectives: collectives.clone(), ..unannounced.clone() };
+    let observed = Offer { observed: collectives, ..unannounced };
+    let unlimited = Offer { limits: AnnouncedLimits::Unlimited, ..offer.clone() };
+    let rate = |per_second, burst| Rate { per_second, burst };
+    let limits = AnnouncedLimits::of(RateLimits {
+        caller: Some(rate(200, 5000)),
+        region: Some(rate(2000, 20_000)),
+        regions: [("ap".parse().unwrap(), rate(10, 50))].into(),
+        ..RateLimits::default()
+    });
+    let limited = Offer { limits, ..offer.clone() };
     let wanted = WantedEvents {
         kinds: [EventKind::Lifecycle, EventKind::Registration].into(),
         from: ["us".parse().unwrap()].into(),
@@ -482,6 +493,8 @@ fn statements() -> Vec<(&'static str, Statement)> {
         ("statement-offer", statement(advert(AdvertContent::Offer(offer)))),
         ("statement-offer-events", statement(advert(AdvertContent::Offer(wanting)))),
         ("statement-offer-buckets", statement(advert(AdvertContent::Offer(copying)))),
+        ("statement-offer-unlimited", statement(advert(AdvertContent::Offer(unlimited)))),
+        ("statement-offer-limits", statement(advert(AdvertContent::Offer(limited)))),
         ("statement-observed", statement(advert(AdvertContent::Offer(observed)))),
         ("statement-forwarding", statement(advert(AdvertContent::Orders(forwarding)))),
         ("statement-dated", statement(StatementBody::Advert(dated))),

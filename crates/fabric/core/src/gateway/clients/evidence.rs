@@ -31,6 +31,7 @@ use antiphon_wire::reach::{
 use crate::{
     Gateway, GatewayId, Incarnation, Now, RegionId, RegionView,
     delivery::records::Evidence,
+    gateway::parts::view::FabricView,
     model::policy::{Action, CallerProof, Direction, Effect, PolicyRequest, Verdict},
 };
 
@@ -118,6 +119,12 @@ impl ReachAnswerBuilder<'_> {
                 report.is_quiet = true;
             }
         }
+        let addressed = views.iter().map(|view| &view.region).filter(|region| {
+            answer.regions.get(region.as_str()).is_some_and(|report| !report.is_local)
+        });
+        let view = FabricView { now: self.now, ..gateway.view() };
+        answer.limits =
+            Some(gateway.rules.limits_towards(addressed, &question.intent.caller, view));
         let known = views.iter().map(|view| &view.region).chain(&never_joined);
         let others = known.filter(|region| !answer.regions.contains_key(region.as_str()));
         answer.other_regions = others.map(ToString::to_string).collect();

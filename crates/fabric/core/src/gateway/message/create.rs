@@ -67,15 +67,18 @@ impl Gateway {
             self.counting.note_discovery(&body, &region, view!(self));
             self.ping_return_paths(&region);
         }
+        let flow = flow_of(&self.me.gateway, &body.reply_to);
+        let body = Body::Request(body);
+        self.rules.charge_outflow(&region, body.units(), view!(self));
         let draft = Draft {
             kind: UnitKind::Request,
             collective: Some(collective),
             prefer: None,
-            flow: flow_of(&self.me.gateway, &body.reply_to),
+            flow,
             lifetime: ttl.min(self.config.periods.lifetime_max),
             since,
             record: Some(record),
-            body: Body::Request(body),
+            body,
         };
         // The frame may be dropped at once, so its units must be known before it is created.
         self.ledger.assign_next_units(&kept, &region);

@@ -8,6 +8,7 @@ pub(crate) mod comparisons;
 pub(crate) mod disputes;
 pub(crate) mod facts;
 pub(crate) mod halts;
+mod limits;
 mod listing;
 mod membership;
 pub(crate) mod node_events;
@@ -32,6 +33,7 @@ use crate::{
     Config, DropReason, EndToEnd, Now, PolicyTrial, PolicyView, RegionId, Rejection,
     gateway::message::decide::{DecisionInput, OperatorIntent},
     model::policy::{Policy, PolicyRequest},
+    rules::rates::Buckets,
 };
 
 /// The rules that decide about requests, besides routes.
@@ -43,6 +45,8 @@ pub(crate) struct Rules {
     verification: Verification,
     membership: Membership,
     inflow: Inflow,
+    /// Our copy of the buckets that other regions keep for ours: see [`limits`].
+    outflow: Buckets,
     comparisons: Comparisons,
     start: Start,
 }
@@ -57,6 +61,7 @@ impl Rules {
             verification: Verification::default(),
             membership: Membership::new(config),
             inflow: Inflow::default(),
+            outflow: Buckets::default(),
             comparisons: Comparisons::default(),
             start: Start::new(config, now.mono),
         }

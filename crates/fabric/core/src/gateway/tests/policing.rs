@@ -19,7 +19,7 @@ pub(super) fn callers(name: &str) -> Rule {
     Rule { callers: vec![pattern("choria=*")], effect: Effect::Allow, ..deny(name) }
 }
 
-fn apply(bench: &mut Bench, policy: Policy) {
+pub(super) fn apply(bench: &mut Bench, policy: Policy) {
     bench.handle(Event::PolicyApplied { policy: Box::new(policy) });
 }
 

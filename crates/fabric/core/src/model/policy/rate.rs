@@ -35,7 +35,53 @@ pub struct RateLimits {
     pub events: Option<Rate>,
 }
 
+/// Limit on the regions whose own rates an advert lists. A gateway with more announces nothing.
+pub const ANNOUNCED_REGIONS_MAX: usize = 4096;
+
+/// A gateway's limits on requests, as its advert states them. Clients pace their changes by them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AnnouncedLimits {
+    /// Its policy has no such limit.
+    #[default]
+    Unlimited,
+    /// Its limits, without those on replies and events.
+    Limited(Box<RateLimits>),
+    /// It may have any limit, because it is older than 0.12.0.
+    Unannounced,
+}
+
+impl AnnouncedLimits {
+    /// Returns the announcement for the limits of a policy.
+    #[must_use]
+    pub fn of(limits: RateLimits) -> Self {
+        let limits = RateLimits { answers: None, events: None, ..limits };
+        if limits == RateLimits::default() {
+            Self::Unlimited
+        } else if limits.regions.len() > ANNOUNCED_REGIONS_MAX {
+            Self::Unannounced
+        } else {
+            Self::Limited(Box::new(limits))
+        }
+    }
+
+    pub(crate) fn is_unlimited(&self) -> bool {
+        *self == Self::Unlimited
+    }
+
+    pub(crate) fn rates(&self) -> Option<&RateLimits> {
+        if let Self::Limited(limits) = self { Some(limits) } else { None }
+    }
+}
+
 impl Rate {
+    /// Returns the rate that stays within both limits.
+    pub(crate) fn tightest(self, other: Self) -> Self {
+        Self {
+            per_second: self.per_second.min(other.per_second),
+            burst: self.burst.min(other.burst),
+        }
+    }
+
     /// Returns the time between two messages in the long run.
     pub(crate) fn interval(self) -> Duration {
         Duration::from_nanos(1_000_000_000 / u64::from(self.per_second.max(1)))

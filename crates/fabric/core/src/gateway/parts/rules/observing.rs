@@ -11,7 +11,7 @@ use crate::{
     Config, CopiedBuckets, GatewayId, Offer, RegionId, WantedEvents,
     fabric::roster::RosterEntry,
     gateway::parts::view::FabricView,
-    model::policy::{Direction, Effect},
+    model::policy::{AnnouncedLimits, Direction, Effect},
 };
 
 impl Rules {
@@ -81,8 +81,8 @@ impl Rules {
             && database.gateways_of(view.region()).any(forwards)
     }
 
-    /// Returns the collectives that this gateway forwards, those that it observes, and the events
-    /// that it wants.
+    /// Returns the collectives that this gateway forwards, those that it observes, the events that
+    /// it wants, and its limits on requests.
     pub(crate) fn offer(&self, config: &Config) -> Offer {
         let (collectives, observed) =
             config.export.iter().cloned().partition(|collective| self.forwards(collective, config));
@@ -92,7 +92,8 @@ impl Rules {
         let copied = &config.buckets;
         let buckets =
             if self.observes_any(config) { CopiedBuckets::default() } else { copied.clone() };
-        Offer { collectives, observed, buckets: Some(buckets), events: Some(events) }
+        let limits = AnnouncedLimits::of(self.policy().limits.clone());
+        Offer { collectives, observed, buckets: Some(buckets), events: Some(events), limits }
     }
 
     /// Returns true if our region wants an event of another one.

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use antiphon_wire::RequestHead;
+use antiphon_wire::{CallerParts, RequestHead};
 
 use super::{
     facts::{CallerCheck, PolicyCheck, RequestFacts},
@@ -87,6 +87,14 @@ impl Policing {
         let (head, facts) = (input.head, input.facts);
         let has = self.callers.has(head.caller_name(), rate, facts.at);
         if has { Ok(()) } else { Err(Rejection::RateLimited) }
+    }
+
+    /// Returns the number of messages that the caller with this id has recently taken from its limit.
+    pub(super) fn used_by_caller(&self, caller: &str, now: Duration) -> u32 {
+        let Some(rate) = self.policy.limits.caller else { return 0 };
+        // The bucket has the name from the id in protocol v1, and the whole id in v2.
+        let name = CallerParts::of(caller).map_or(caller, |parts| parts.name);
+        self.callers.used(name, rate, now).max(self.callers.used(caller, rate, now))
     }
 
     /// Counts a request in the hits of the export rules that were checked for it.

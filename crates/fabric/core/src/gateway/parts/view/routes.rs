@@ -31,7 +31,7 @@ impl<'a> FabricView<'a> {
         gateways.filter(|gateway| self.has_path_to(gateway)).cloned().collect()
     }
 
-    fn has_path_to(self, gateway: &GatewayId) -> bool {
+    pub(crate) fn has_path_to(self, gateway: &GatewayId) -> bool {
         *gateway == self.me.gateway
             || self.peers.get(gateway).is_some_and(|peer| peer.link().is_some())
             || self
