@@ -14,6 +14,7 @@ pub(crate) use expression::ExpressionError;
 use expression::for_nodes;
 pub(crate) use fact::{Case, build_regex};
 pub(crate) use fact::{RegexError, parse_fact};
+use fact::{WildcardError, check_wildcard};
 pub(crate) use fact::{check_regex, exact};
 
 /// The filter options as the user typed them. Empty strings are ignored.
@@ -50,6 +51,9 @@ pub enum FilterError {
     /// A `/regex/` is invalid.
     #[error(transparent)]
     Regex(#[from] RegexError),
+    /// The value of a fact has a star.
+    #[error(transparent)]
+    Wildcard(#[from] WildcardError),
     /// The expression (`-S`) is invalid.
     #[error(transparent)]
     Expression(#[from] ExpressionError),
@@ -118,6 +122,7 @@ impl FilterWords {
 }
 
 fn check(filter: &Filter) -> Result<(), FilterError> {
+    filter.fact.iter().try_for_each(check_wildcard)?;
     for word in filter.class.iter().chain(&filter.agent).filter(|word| is_regex(word)) {
         check_regex(word)?;
     }

@@ -35,6 +35,17 @@ async fn what_nodes_cannot_read_is_refused_before_anybody_is_asked() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn star_in_a_fact_is_refused_unless_it_is_in_a_regex() {
+    let (mut client, _) = among(&[("n1", good)]).await;
+    for (filter, code) in
+        [("-F role!=db*", 64), ("-W role=*db", 64), ("-F role!=/^db.*/", 0), ("-F role=~db.*", 0)]
+    {
+        let ended = run(&mut client, &format!("find {filter}")).await;
+        assert_eq!(ended.code(), code, "{filter}: {ended:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_filter_that_a_shell_left_empty_asks_nobody() {
     let (mut client, log) = among(&[("n1", good)]).await;
     for line in ["req rpcutil ping --wc=", "find --wf= --with=", "ping --select=", "find -C //"] {

@@ -4,7 +4,7 @@
 mod syntax;
 mod token;
 
-use super::{check_regex, exact, parse_fact};
+use super::{check_regex, check_wildcard, exact, parse_fact};
 use token::{Lexeme, Token};
 
 /// An expression that nodes cannot parse.
@@ -46,7 +46,11 @@ pub(crate) fn for_nodes(text: &str) -> Result<String, ExpressionError> {
         let Some(condition) = with(call) else { continue };
         let [first, .., last] = call else { continue };
         let better = match parse_fact(condition) {
-            Ok(fact) => exact(&fact),
+            Ok(fact) => {
+                check_wildcard(&fact)
+                    .map_err(|error| wrong((first.at.start, error.to_string())))?;
+                exact(&fact)
+            }
             Err(_) => check_regex(condition).map(|()| None),
         };
         let better = better.map_err(|error| wrong((first.at.start, error.to_string())))?;

@@ -65,6 +65,33 @@ pub struct RegexError {
     pub detail: String,
 }
 
+/// A comparison with a value that looks like a pattern.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "a fact filter does not expand the * in {value:?}; for a pattern, write {pattern}, and for a literal star, {literal}"
+)]
+pub struct WildcardError {
+    value: String,
+    pattern: String,
+    literal: String,
+}
+
+/// Refuses a star that nodes would take literally. With `!=`, the condition would then hold on all of them.
+pub(crate) fn check_wildcard(
+    FactFilter { fact, operator, value }: &FactFilter,
+) -> Result<(), WildcardError> {
+    if !matches!(operator.as_str(), "==" | "!=") || !value.contains('*') || is_regex(value) {
+        return Ok(());
+    }
+    let operator = if operator == "==" { "=" } else { operator };
+    let literal = regex::escape(value);
+    Err(WildcardError {
+        value: value.clone(),
+        pattern: format!("{fact}{operator}/^{}$/", literal.replace(r"\*", ".*")),
+        literal: format!("{fact}{operator}/^{literal}$/"),
+    })
+}
+
 /// Checks a text that nodes read as a regular expression, with or without slashes around it.
 pub(crate) fn check_regex(text: &str) -> Result<(), RegexError> {
     compile(text).map(drop)
