@@ -220,6 +220,10 @@ async fn an_aaa_service_that_refuses_is_quoted() {
     let refused = Signer::new(&remote(url, config())).unwrap().secure(b"r").await.unwrap_err();
     assert!(refused.to_string().ends_with("refused: not today"), "{refused}");
 
+    let (url, _asked) = service(|_| json!({"error": "Request denied", "detail": "expired"})).await;
+    let refused = Signer::new(&remote(url, config())).unwrap().secure(b"r").await.unwrap_err();
+    assert!(refused.to_string().ends_with("refused: Request denied: expired"), "{refused}");
+
     let (url, _asked) = service(sign_v2_without_signer).await;
     let refused = Signer::new(&remote(url, config_v2())).unwrap().secure(b"r").await.unwrap_err();
     assert!(refused.to_string().ends_with("refused: the response names no signer"), "{refused}");

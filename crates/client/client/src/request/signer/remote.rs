@@ -55,6 +55,17 @@ struct Answer {
     secure_request: String,
     #[serde(default)]
     error: String,
+    /// The cause of the error, such as an expired token.
+    #[serde(default)]
+    detail: String,
+}
+
+impl Answer {
+    /// Returns the reason for a refusal, or an empty text.
+    fn refusal(&self) -> String {
+        let parts = [self.error.as_str(), self.detail.as_str()];
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
+    }
 }
 
 impl Remote {
@@ -105,7 +116,7 @@ impl Remote {
         let answer: Answer = serde_json::from_slice(&self.post(body).await?)
             .map_err(|error| self.unreachable(format!("the response is malformed: {error}")))?;
         if !answer.error.is_empty() {
-            return Err(self.refused(answer.error));
+            return Err(self.refused(answer.refusal()));
         }
         let secure = BASE64
             .decode(answer.secure_request.as_bytes())
@@ -139,7 +150,7 @@ impl Remote {
             return body.map_err(|error| self.unreachable(error));
         }
         let answer = body.ok().and_then(|body| serde_json::from_slice::<Answer>(&body).ok());
-        let reason = answer.map(|answer| answer.error).filter(|reason| !reason.is_empty());
+        let reason = answer.map(|answer| answer.refusal()).filter(|reason| !reason.is_empty());
         let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
         let detail = format!("HTTP status {status}{reason}");
         // A proxy replies in these ways while the service is down or overloaded, which is no refusal.
