@@ -28,13 +28,11 @@ use crate::connection::client::{Client, Exchange, deadline};
 use crate::discovery::{ANSWERS_MAX, Continue, Pong};
 use crate::text::some_nodes;
 
-/// The maximum number of nodes to name in each half of the warning.
+/// The maximum number of nodes to name in each part of the warning.
 const NAMED: usize = 10;
 /// The time that the search may take beyond its timeout. It can prove nothing by then, so waiting for a late
 /// region would only delay the warning.
 const OVERTIME_MAX: Duration = Duration::from_millis(500);
-/// The state of an offline node that has announced no stop, or that no region knows.
-const NOT_CONNECTED: &str = "not connected";
 /// The time for which a search stays valid for later batches.
 const REUSE_MAX: Duration = Duration::from_secs(60);
 
@@ -55,7 +53,7 @@ impl Survey {
     /// Returns true if this search is too old, and a new one is likely to end the wait for a suspect.
     fn is_worth_repeating(&self, suspects: &BTreeSet<String>) -> bool {
         self.started.elapsed() > REUSE_MAX
-            && (self.is_abandoned || !Absent::of(suspects.clone(), self).offline.is_empty())
+            && (self.is_abandoned || Absent::of(suspects.clone(), self).unable().next().is_some())
     }
 }
 
@@ -64,6 +62,8 @@ impl Survey {
 pub(super) struct Absent {
     /// Those that are proven to be offline, and from which no reply can follow.
     pub(super) offline: BTreeMap<String, Option<&'static str>>,
+    /// Those that no region knows, and from which no reply can follow either. Their names may be wrong.
+    pub(super) unknown: BTreeSet<String>,
     pub(super) unproven: BTreeMap<String, Option<&'static str>>,
     /// True if no gateway has replied, so that there can be no proof.
     pub(super) lacks_gateway: bool,
@@ -83,17 +83,25 @@ impl Absent {
             let absence = missed.values().filter_map(|region| region.named.get(&node)).min();
             let state = match absence {
                 Some(Absence::Stopped) => Some("stopped"),
-                Some(Absence::Disconnected) => Some(NOT_CONNECTED),
+                Some(Absence::Disconnected) => Some("not connected"),
                 Some(Absence::Silent) => None,
-                // The node was connected during an earlier batch.
-                None if survey.alive.contains(&node) => None,
-                None => (is_proven && !has_skipped_region).then_some(NOT_CONNECTED),
+                // A node that is among the living was connected during an earlier batch.
+                None if is_proven && !has_skipped_region && !survey.alive.contains(&node) => {
+                    absent.unknown.insert(node);
+                    continue;
+                }
+                None => None,
             };
             let is_offline =
                 is_proven && state.is_some() && absence != Some(&Absence::Disconnected);
             if is_offline { &mut absent.offline } else { &mut absent.unproven }.insert(node, state);
         }
         absent
+    }
+
+    /// Returns the nodes from which no reply can follow.
+    pub(super) fn unable(&self) -> impl Iterator<Item = &String> {
+        self.offline.keys().chain(&self.unknown)
     }
 
     /// Returns the unproven nodes whose silence no region can explain: their region lists them as offline,
@@ -112,7 +120,17 @@ impl Absent {
             let left = human::span(Duration::from_secs(left.as_secs().max(1)));
             format!("waiting up to {left} for nodes that do not reply to a ping either: {nodes}")
         });
-        [offline, unproven].into_iter().flatten().reduce(|first, second| first + "; " + &second)
+        let mut unknown = None;
+        if !self.unknown.is_empty() {
+            let names = some_nodes(self.unknown.iter().map(String::as_str), NAMED);
+            unknown = Some(format!(
+                "not waiting for names that no region knows in this collective: {names}; check their spelling and their domain"
+            ));
+        }
+        [offline, unknown, unproven]
+            .into_iter()
+            .flatten()
+            .reduce(|first, second| first + "; " + &second)
     }
 }
 

@@ -12,11 +12,12 @@ use antiphon_wire::reach::Intent;
 use antiphon_wire::{Collective, Filter, Identity};
 use tokio::time::{Instant, timeout_at};
 
+use super::inquiry::defer;
 use super::offline::{self, Survey};
 use super::probation::{Probation, Step};
 use super::{Finding, about_routes};
 use crate::connection::client::{Exchange, ExchangeError, Heard, Next, Targets};
-use crate::discovery::{ANSWERS_MAX, send_ping_with_reply_to};
+use crate::discovery::send_ping_with_reply_to;
 use crate::text::{clean_line, some_nodes};
 
 /// The silence after which the gateways are asked for their rules.
@@ -207,7 +208,7 @@ impl<'a> SilenceWatch<'a> {
         let mut absent =
             offline::check(exchange, self.collective, action, suspects, &mut self.survey, until)
                 .await;
-        absent.offline.keys().for_each(|node| ping.give_up(node));
+        absent.unable().for_each(|node| ping.give_up(node));
         // Replies from other regions show that there are gateways, although they do not answer questions.
         absent.lacks_gateway &= !exchange.lend_client().0.regions.has_remote();
         let mut awaited_until = until;
@@ -236,11 +237,7 @@ impl<'a> SilenceWatch<'a> {
         let (client, deferred) = exchange.lend_client();
         let caller = client.signer().caller().to_string();
         let intent = Intent { caller, agent: agent.to_owned(), action: action.map(str::to_owned) };
-        let mut defer = |event| {
-            if deferred.len() < ANSWERS_MAX {
-                deferred.push_back(event);
-            }
-        };
+        let mut defer = |event| defer(event, deferred);
         match timeout_at(limit, about_routes(client, intent, self.collective, &mut defer)).await {
             Ok(Ok(Finding::Judged(routes))) => Some(routes.excluded_regions()),
             Ok(Ok(Finding::Unanswered(_) | Finding::Unneeded) | Err(_)) | Err(_) => None,

@@ -44,13 +44,23 @@ async fn offline_node_is_named_and_not_awaited() {
         ("-I a -I off", 2, "off (stopped)"),
         ("-I off", 3, "off (stopped)"),
         ("-I a -I off -j", 2, "off (stopped)"),
-        ("-I a -I unknown", 2, "unknown (not connected)"),
     ] {
         let (ended, took) = timed(&site, &disable(options)).await;
 
         assert_ends(&ended, code, &format!("warning: not waiting for offline nodes: {named}\n"));
         assert!(took < SOON, "{options}: {took:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn name_that_no_region_knows_is_not_called_offline() {
+    let (site, _) = with_offline_nodes().await;
+    site.lists.confirm();
+
+    let (ended, took) = timed(&site, &disable("-I a -I web1")).await;
+
+    assert_ends(&ended, 2, "names that no region knows in this collective: web1;");
+    assert!(took < SOON && !ended.err.contains("offline"), "{took:?}: {}", ended.err);
 }
 
 #[tokio::test(start_paused = true)]
