@@ -39,7 +39,7 @@ pub(super) async fn ping_all(
     let mut heard = Heard::new();
     let mut missing = expected.len();
     let mut on_pong = |pong| {
-        if let Pong::Answer { sender, delay } = pong {
+        if let Pong::Answer { sender, delay, .. } = pong {
             let first = heard.entry(sender.clone()).or_insert((0, delay));
             first.0 += 1;
             missing -= usize::from(first.0 == 1 && expected.contains(&sender));

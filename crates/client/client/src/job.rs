@@ -64,6 +64,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use antiphon_playbook::Revision;
 use antiphon_wire::Identity;
 
 use brakes::Brakes;
@@ -172,6 +173,12 @@ impl Job {
     /// Returns the action without its inputs, such as `req puppet disable`.
     pub(crate) fn action(&self) -> Option<&str> {
         self.header.as_ref().map(Header::action).or(self.work.as_ref().map(|work| &*work.action))
+    }
+
+    /// Returns false for a job that began before 0.12.0. Such a job sorts a list for `--limit`, tasks and playbooks.
+    pub(crate) fn keeps_order_of_lists(&self) -> bool {
+        self.header.is_none()
+            || self.definition().is_some_and(|it| it.revision >= Some(Revision::V0_12))
     }
 
     pub(crate) fn is_playbook(&self) -> bool {

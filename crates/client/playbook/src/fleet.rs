@@ -21,6 +21,9 @@ pub struct Fleet {
     pub regions: BTreeMap<Name, Name>,
     /// The nodes of each node set in the playbook.
     pub sets: BTreeMap<String, Vec<Name>>,
+    /// The sets whose nodes are in the order of a user's list.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub listed_sets: BTreeSet<String>,
     /// The values of the facts by which rollouts divide regions: by fact, then by node.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub facts: BTreeMap<Name, BTreeMap<Name, Name>>,
@@ -63,6 +66,14 @@ impl Fleet {
     /// Returns the region of a node.
     pub fn region(&self, node: &str) -> Option<&Name> {
         self.regions.get(node)
+    }
+
+    /// Returns true if a user's list has these nodes in this order.
+    pub(crate) fn is_in_listed_order(&self, nodes: &[Name]) -> bool {
+        self.listed_sets.iter().any(|set| {
+            let mut rest = self.set(set).iter();
+            nodes.iter().all(|node| rest.any(|listed| listed == node))
+        })
     }
 
     /// Returns the nodes of a set.

@@ -193,6 +193,7 @@ impl Run {
             Event::Stop { reason } => self.on_stop(reason),
             Event::StopAfterBatch => self.on_stop_after_batch(),
             Event::Withheld { ask, node } => self.on_withheld(ask, &node),
+            Event::Sending { ask } => self.on_sending(ask),
             Event::Tick => {}
             Event::ResumedToUndo { published, decision } => {
                 self.on_stop("stopped by antiphon playbook undo".to_owned());

@@ -117,7 +117,13 @@ pub fn check_regions_have_waves(
 
 /// Returns the waves for the remaining nodes. Regions without remaining nodes are left out.
 pub fn remaining_waves(rollout: &Rollout, fleet: &Fleet, nodes: &[Name]) -> Vec<Wave> {
-    let waves = by_wanted(rollout, by_region(fleet, nodes));
+    let mut waves = by_wanted(rollout, by_region(fleet, nodes));
+    if fleet.is_in_listed_order(nodes) {
+        let places: BTreeMap<_, _> = nodes.iter().zip(0_usize..).collect();
+        for wave in &mut waves {
+            wave.nodes.sort_by_cached_key(|node| places.get(node).copied());
+        }
+    }
     match &rollout.by {
         Some(by) => waves.iter().flat_map(|wave| by_group(by, fleet, wave)).collect(),
         None => waves,

@@ -150,6 +150,7 @@ impl FactsArgs {
             nodes: Some(&found.nodes),
             batches: None,
             judges_outputs: true,
+            is_auxiliary: false,
             timeout: listen.saturating_add(ddl.timeout()),
         };
         let bar = !self.format.is_document();

@@ -3,6 +3,7 @@
 mod coverage;
 mod excluded;
 mod fallback;
+mod puppetdb;
 mod unasked;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -206,8 +207,12 @@ impl Reach {
         self.shortfall.allowed.extend(session.dismissed_regions.iter().cloned());
         self.is_predicted = judgement.is_predicted();
         judgement.notes().iter().for_each(|note| session.note(note));
+        self.add_missing(judgement.missing(), session);
+    }
+
+    /// Adds missing regions and sources, and prints those that are new.
+    fn add_missing(&mut self, found: Missing, session: &mut Session<'_>) {
         let before = self.shortfall.regions().clone();
-        let found = judgement.missing();
         let late = found.away.iter().filter(|site| site.may_still_run());
         let late = some_nodes(late.map(|site| site.region.as_str()), SITES_NAMED);
         self.shortfall.add_regions(found);

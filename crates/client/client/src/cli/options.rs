@@ -13,6 +13,7 @@ use crate::config::{Config, Profile, Protocol, Source};
 use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::environment::options::Options;
+use crate::request::ddl::changes_nothing;
 use crate::request::filter::FilterWords;
 
 /// The options that choose the configuration.
@@ -94,6 +95,7 @@ impl FilterArgs {
             collective: config.collective(self.target.as_deref())?,
             agent: agent.to_owned(),
             action: None,
+            is_change: false,
             filter: self.filter(Some(agent))?,
             written: self.words().written(Some(agent))?,
         })
@@ -108,6 +110,7 @@ impl FilterArgs {
     ) -> Result<Wanted, CommandError> {
         Ok(Wanted {
             action: Some((agent.to_owned(), action.to_owned())),
+            is_change: !changes_nothing(agent, action),
             ..self.wanted(agent, config)?
         })
     }

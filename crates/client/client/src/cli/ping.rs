@@ -185,7 +185,7 @@ impl PingArgs {
             match event {
                 SearchEvent::Notice(notice) => session.console.say(&notice),
                 SearchEvent::Pong(Pong::Trouble(trouble)) => session.console.warn(&trouble),
-                SearchEvent::Pong(Pong::Answer { sender, delay }) => {
+                SearchEvent::Pong(Pong::Answer { sender, delay, .. }) => {
                     let answer = PingAnswer { sender: clean_line(&sender).into_owned(), delay };
                     printed = self.show(&answer, session.console);
                     answers.push(answer);

@@ -62,8 +62,8 @@ pub struct ReqArgs {
     /// Which replies to show [default: as the agent's DDL specifies]
     #[arg(long, value_enum, value_name = "WHICH", conflicts_with_all = ["group", "group_by"])]
     pub(crate) display: Option<DisplayArg>,
-    /// Print only the names of the nodes that replied, including failed ones, or of those that
-    /// --display selects
+    /// Print only the names of the nodes on which the action succeeded, or of those that --display or
+    /// --show-if selects
     #[arg(long, conflicts_with_all = ["json", "output", "verbose", "reply_to", "group", "group_by"])]
     pub(crate) senders: bool,
     /// Sort the replies by node name
@@ -225,10 +225,11 @@ impl BatchArgs {
         Ok(self.limit.as_deref().map(str::parse).transpose()?)
     }
 
-    pub(super) fn pick(&self, random: bool) -> Pick {
-        match (self.limit_seed, random) {
+    /// Returns the choice of nodes for `--limit`. `first` applies unless they are chosen at random.
+    pub(super) fn pick(&self, first: Pick, config: &Config) -> Pick {
+        match (self.limit_seed, config.limit_random) {
             (Some(seed), _) => Pick::Random { seed },
-            (None, false) => Pick::First,
+            (None, false) => first,
             (None, true) => Pick::Random { seed: any_seed() },
         }
     }

@@ -24,6 +24,8 @@ pub enum Pong {
     Answer {
         /// The name of the node, as the transport states it. It can be any text.
         sender: String,
+        /// Its region; `None` if its answer has passed no gateway.
+        region: Option<String>,
         /// The time from the publication to the answer.
         delay: Duration,
     },
@@ -157,7 +159,8 @@ async fn ping_patiently(
                 }
                 let delay = at.saturating_duration_since(published);
                 let sender = transport.sender().unwrap_or_default().to_owned();
-                Pong::Answer { sender, delay }
+                let region = exchange.lend_client().0.region(&sender).map(str::to_owned);
+                Pong::Answer { sender, region, delay }
             }
             Next::Trouble(trouble) => Pong::Trouble(trouble),
             Next::TimedOut | Next::Stopped => break,

@@ -4,11 +4,10 @@ use std::collections::{BTreeSet, VecDeque};
 
 use antiphon_wire::reach::Intent;
 
-use super::inquiry::about;
+use super::inquiry::{about, defer};
 use super::{Audience, Finding, about_routes};
 use crate::connection::ConnectionEvent;
 use crate::connection::client::{Client, ExchangeError, Sent};
-use crate::discovery::ANSWERS_MAX;
 
 /// The regions that a request has not reached, although they are reachable.
 #[derive(Debug, Default)]
@@ -29,7 +28,7 @@ impl Denials {
 }
 
 /// Returns the denials of a `request` that serves some `work`. It waits for no receipts. Adds other events to
-/// `deferred`, and drops those beyond [`ANSWERS_MAX`].
+/// `deferred`.
 pub(crate) async fn denials(
     sent: Sent,
     request: Intent,
@@ -37,11 +36,7 @@ pub(crate) async fn denials(
     client: &mut Client,
     deferred: &mut VecDeque<ConnectionEvent>,
 ) -> Result<Denials, ExchangeError> {
-    let defer = &mut |event| {
-        if deferred.len() < ANSWERS_MAX {
-            deferred.push_back(event);
-        }
-    };
+    let defer = &mut |event| defer(event, deferred);
     let (collective, is_work) = (sent.collective.clone(), request == work);
     let audience = Audience::InRegions(BTreeSet::new());
     let Finding::Judged(judgement) = about(sent, client, request, audience, defer).await? else {

@@ -1,6 +1,6 @@
 //! Connects a [`Dialogue`] to the broker and the clock.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::{Duration, SystemTime};
 
 use antiphon_broker::SubscriptionId;
@@ -14,6 +14,7 @@ use super::{Audience, Finding, Silence};
 use crate::config::AskGateways;
 use crate::connection::client::{Client, ExchangeError, Sent};
 use crate::connection::{ConnectionError, ConnectionEvent, UNUSED_SUBJECT};
+use crate::discovery::ANSWERS_MAX;
 use crate::request::new_request_id;
 
 /// Asks the gateways about the request that the client has sent last. It is never sent again.
@@ -81,6 +82,13 @@ pub(super) async fn about(
     }
     driver.close(&mut inquiry, client).await?;
     Ok(inquiry.finish())
+}
+
+/// Keeps an event that arrives during a question for later. Drops those beyond [`ANSWERS_MAX`].
+pub(super) fn defer(event: ConnectionEvent, deferred: &mut VecDeque<ConnectionEvent>) {
+    if deferred.len() < ANSWERS_MAX {
+        deferred.push_back(event);
+    }
 }
 
 pub(super) fn asker(client: &Client, intent: Intent) -> Asker {

@@ -1,4 +1,4 @@
-//! Holds back batches for a region that is lost during a job.
+//! Holds back batches and groups for a region that is lost during a job.
 //!
 //! Gateways would drop such a batch. Its nodes would then look like those that have acted without
 //! answering, and could never be asked again.
@@ -10,10 +10,11 @@ use antiphon_wire::reach::Intent;
 use antiphon_wire::{Collective, Identity};
 use tokio::time::{Instant, sleep};
 
+use super::inquiry::defer;
 use super::{Finding, Silence, about_routes};
 use crate::connection::ConnectionEvent;
 use crate::connection::client::{Client, ExchangeError};
-use crate::discovery::ANSWERS_MAX;
+use crate::connection::regions::ReplyOrigin;
 use crate::text::clean_line;
 
 /// The time for which a batch waits for a region that has just been lost, because its gateway may
@@ -31,23 +32,41 @@ pub(crate) struct RouteWatch<'a> {
     lost: BTreeSet<String>,
     /// The regions among these that the user does not know of yet.
     unreported: Vec<String>,
+    /// The regions that had a route when the action began. A node that has never replied may be in any of them.
+    seen_open: BTreeSet<String>,
 }
 
 impl<'a> RouteWatch<'a> {
     pub(crate) fn new(collective: &'a Collective, agent: &'a str, action: &'a str) -> Self {
-        Self { collective, agent, action, lost: BTreeSet::new(), unreported: Vec::new() }
+        Self {
+            collective,
+            agent,
+            action,
+            lost: BTreeSet::new(),
+            unreported: Vec::new(),
+            seen_open: BTreeSet::new(),
+        }
     }
 
-    /// Returns the nodes of a batch to whose regions there is a route. Adds late replies to `deferred`,
-    /// and drops those beyond [`ANSWERS_MAX`].
-    pub(crate) async fn routable(
+    /// Notes regions to which there was a route when the action began.
+    pub(super) fn note_open(&mut self, regions: &BTreeSet<String>) {
+        self.seen_open.extend(regions.iter().cloned());
+    }
+
+    /// Removes the nodes to whose regions there is no route, and returns them. Adds late replies to `deferred`.
+    pub(crate) async fn take_unroutable(
         &mut self,
-        batch: &[Identity],
+        nodes: &mut Vec<Identity>,
         client: &mut Client,
         deferred: &mut VecDeque<ConnectionEvent>,
     ) -> Result<Vec<Identity>, ExchangeError> {
-        let regions = batch.iter().filter_map(|node| client.region(node.as_str()));
-        let regions: BTreeSet<String> = regions.map(str::to_owned).collect();
+        let known: BTreeSet<_> =
+            nodes.iter().filter_map(|node| client.region(node.as_str())).collect();
+        let mut regions: BTreeSet<String> = known.into_iter().map(str::to_owned).collect();
+        if nodes.iter().any(|node| client.regions.origin_of(node.as_str()) == ReplyOrigin::Unknown)
+        {
+            regions.extend(self.seen_open.iter().cloned());
+        }
         let end = Instant::now() + RETURN_WAIT;
         let mut lost = self.without_route(&regions, client, deferred).await?;
         while !lost.is_subset(&self.lost) && Instant::now() < end && !client.stop.is_cancelled() {
@@ -56,10 +75,17 @@ impl<'a> RouteWatch<'a> {
         }
         self.unreported.extend(lost.difference(&self.lost).cloned());
         self.lost.retain(|region| !regions.contains(region));
-        self.lost.extend(lost.iter().cloned());
-        let is_lost =
-            |node: &Identity| client.region(node.as_str()).is_some_and(|it| lost.contains(it));
-        Ok(batch.iter().filter(|node| !is_lost(node)).cloned().collect())
+        self.lost.extend(lost);
+        Ok(nodes.extract_if(.., |node| self.may_be_lost(node, client)).collect())
+    }
+
+    /// Returns true if a node is in a region that is lost, or may be.
+    pub(crate) fn may_be_lost(&self, node: &Identity, client: &Client) -> bool {
+        match client.regions.origin_of(node.as_str()) {
+            ReplyOrigin::Own => false,
+            ReplyOrigin::Other(region) => self.lost.contains(&region),
+            ReplyOrigin::Unknown => !self.lost.is_disjoint(&self.seen_open),
+        }
     }
 
     /// Returns a warning for each region that was lost since the last call.
@@ -84,11 +110,7 @@ impl<'a> RouteWatch<'a> {
             agent: self.agent.to_owned(),
             action: Some(self.action.to_owned()),
         };
-        let mut defer = |event| {
-            if deferred.len() < ANSWERS_MAX {
-                deferred.push_back(event);
-            }
-        };
+        let mut defer = |event| defer(event, deferred);
         Ok(match about_routes(client, intent, self.collective, &mut defer).await? {
             Finding::Judged(routes) if routes.has_obstacle() => regions - &routes.open_regions(),
             // The gateways of the client's own region have answered before, and are gone.

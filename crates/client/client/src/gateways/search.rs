@@ -200,8 +200,11 @@ impl Listener {
                         let sender = transport.sender().unwrap_or_default();
                         let heard = self.state.on_reply(Reply { sender: Some(sender), ..reply });
                         let delay = at.saturating_duration_since(ping.at);
-                        (heard == Heard::New)
-                            .then(|| Pong::Answer { sender: sender.to_owned(), delay })
+                        if heard != Heard::New {
+                            return None;
+                        }
+                        let region = origin.map(|origin| origin.region);
+                        Some(Pong::Answer { sender: sender.to_owned(), region, delay })
                     }
                     Next::Trouble(trouble) => {
                         self.state.on_reply(reply);

@@ -28,6 +28,8 @@ pub struct LimitError {
 pub(crate) enum Pick {
     /// The first by name.
     First,
+    /// The first in the order that the user has given.
+    Listed,
     /// Random nodes. The same seed and the same nodes give the same choice.
     Random {
         /// The seed.
@@ -63,7 +65,9 @@ impl Limit {
     /// Returns the nodes to ask.
     pub(crate) fn apply(self, mut nodes: Vec<Identity>, pick: Pick) -> Vec<Identity> {
         let keep = self.of(nodes.len());
-        nodes.sort();
+        if pick != Pick::Listed {
+            nodes.sort();
+        }
         if let Pick::Random { seed } = pick {
             shuffle(&mut nodes, seed);
         }

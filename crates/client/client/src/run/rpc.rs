@@ -11,14 +11,18 @@ use serde_json::{Map, Value};
 use self::run::Run;
 use crate::connection::ConnectionError;
 use crate::connection::client::{Client, ExchangeError};
+use crate::connection::regions::ReplyOrigin;
 use crate::gateways::Guess;
-use crate::replies::results::{Results, Stats};
+use crate::replies::results::{Results, RpcReply, Stats};
 use crate::request::ddl::AgentDdl;
 use crate::request::new_request_id;
 use crate::text::error_line::one_line;
 
 /// The additional time to wait for replies, for each node that is asked at once.
 const PATIENCE_PER_NODE: Duration = Duration::from_millis(2);
+
+/// The most nodes from which [`call_in_window`] awaits a reply at once.
+const WINDOW_MAX: usize = 250;
 
 /// The message of a node whose reply cannot be read. It has failed, but the statistics count it as silent.
 pub(crate) const INVALID_REPLY: &str = "its reply is invalid";
@@ -40,6 +44,9 @@ pub(crate) struct Call<'a> {
     pub batches: Option<Batches>,
     /// False if only the status of a reply counts, because the user has another rule for its outputs.
     pub(crate) judges_outputs: bool,
+    /// True if the command needs the replies for its actual work. The request then waits for room in the
+    /// gateways' rate limits, although it changes nothing.
+    pub(crate) is_auxiliary: bool,
     /// The timeout of a batch.
     pub timeout: Duration,
 }
@@ -121,6 +128,24 @@ pub(crate) async fn call_on(
     run(client, id, call, recipients, progress).await
 }
 
+/// Runs an action whose replies are too large to keep, on a few hundred nodes at a time, or on as many as its
+/// batches have. Passes each reply to `on_reply`, and returns the statistics.
+pub(crate) async fn call_in_window(
+    client: &mut Client,
+    call: &Call<'_>,
+    on_reply: &mut dyn FnMut(RpcReply, ReplyOrigin),
+    progress: &mut dyn FnMut(Progress<'_>),
+) -> Result<Stats, CallError> {
+    let id = new_request_id(client.signer().version()).map_err(ExchangeError::from)?;
+    let (main, ttl) = (client.config.main_collective.clone(), client.config.ttl);
+    let size_max = call.batches.map_or(WINDOW_MAX, |batches| batches.size);
+    let at_once = size_max.min(call.nodes.map_or(0, <[Identity]>::len));
+    let mut run = Run::new(client.open_for(id, &main, at_once).await?, call, ttl)?;
+    let ended = run.in_window(size_max, on_reply, progress).await;
+    let stats = run.finish().await.stats;
+    ended.map(|()| stats)
+}
+
 async fn run(
     client: &mut Client,
     id: RequestId,
@@ -158,7 +183,7 @@ pub(crate) async fn send_only(
     let id = exchange.id().to_string();
     let mut run = Run::new(exchange, call, ttl)?;
     let pause = call.batches.map_or(Duration::ZERO, |batches| batches.pause);
-    for (index, group) in run.groups().into_iter().enumerate() {
+    for (index, group) in run.batches().into_iter().enumerate() {
         if index > 0 && !run.exchange.pause(pause).await {
             break;
         }

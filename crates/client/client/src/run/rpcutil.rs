@@ -31,6 +31,7 @@ impl Rpcutil {
             nodes: Some(nodes),
             batches: None,
             judges_outputs: true,
+            is_auxiliary: true,
             timeout: client.config.discovery_timeout + ddl.timeout() + patience_for(nodes.len()),
         }
     }

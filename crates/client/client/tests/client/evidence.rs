@@ -10,8 +10,8 @@ use antiphon_broker::{
 use antiphon_client::Client;
 use antiphon_client::config::{AskGateways, Profile};
 use antiphon_wire::reach::{
-    ClockRange, Delivery, Nodes, Obstacle, ObstacleKind, Question, ReachAnswer, RegionReport,
-    SUBJECT, Sibling,
+    ClockRange, Delivery, Limits, Nodes, Obstacle, ObstacleKind, Question, ReachAnswer,
+    RegionReport, SUBJECT, Sibling,
 };
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -86,6 +86,7 @@ pub(crate) async fn gateway_with_lists(
                 is_ready: true,
                 carried: 1,
                 receipt_wait_ms: 5000,
+                limits: Some(Limits::default()),
                 regions: ["ap", "us"].map(|name| (name.to_owned(), confirmed.clone())).into(),
                 ..ReachAnswer::default()
             };

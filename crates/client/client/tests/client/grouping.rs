@@ -279,11 +279,11 @@ async fn each_reply_in_a_document_has_its_region() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn senders_warn_of_failed_nodes_in_the_list() {
+async fn senders_warn_that_failed_nodes_are_left_out() {
     let (mut client, _) = among(&[("bad", failing), ("web1", machine)]).await;
-    let all = run(&mut client, "req puppet disable --senders --sort").await;
-    assert_eq!(all.out, "bad\nweb1\n");
-    assert!(all.err.contains("failed: bad;") && all.err.contains("--display ok"), "{all:?}");
+    let plain = run(&mut client, "req puppet disable --senders --sort").await;
+    assert_eq!(plain.out, "web1\n");
+    assert!(plain.err.contains("bad"), "{plain:?}");
     let good = run(&mut client, "req puppet disable --senders --display ok").await;
     assert_eq!((good.out.as_str(), good.err.as_str()), ("web1\n", ""));
 }

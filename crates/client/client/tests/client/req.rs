@@ -57,7 +57,7 @@ async fn req_shows_failures_first_and_names_who_did_not_answer() {
 async fn senders_are_names_alone_and_replies_can_be_sorted() {
     let (mut client, _) = among(&[("n3", twice), ("n1", good), ("n2", failing)]).await;
     let ended = run(&mut client, "req rpcutil ping --senders --sort").await;
-    assert_eq!(ended.out, "n1\nn2\nn3\n");
+    assert_eq!(ended.out, "n1\nn3\n");
     let ended = run(&mut client, "req rpcutil ping --senders --display failed").await;
     assert_eq!(ended.out, "n2\n");
     let ended = run(&mut client, "req rpcutil ping -I n2 -I n1 --sort -o json").await;

@@ -48,7 +48,7 @@ fn is(code: ExitCode, number: u8) -> bool {
 }
 
 /// A PuppetDB that gives one answer, with a CA of its own.
-struct PuppetDb {
+pub(crate) struct PuppetDb {
     port: u16,
     ca: Authority,
     /// The queries that it received.
@@ -57,7 +57,7 @@ struct PuppetDb {
 }
 
 impl PuppetDb {
-    async fn start(status: &'static str, answer: &'static str) -> Self {
+    pub(crate) async fn start(status: &'static str, answer: &'static str) -> Self {
         let ca = Authority::new(&format!("CA {answer:.40}"));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -81,7 +81,7 @@ impl PuppetDb {
     }
 
     /// Writes the CA and a certificate for the client, and returns the entry for `[puppetdb]`.
-    fn entry(&self, name: &str, files: &Files) -> String {
+    pub(crate) fn entry(&self, name: &str, files: &Files) -> String {
         let alice = Subject::dns("alice");
         files.write(&format!("{name}-ca.pem"), &self.ca.pem());
         files.write(&format!("{name}.pem"), &self.ca.sign(&alice));
@@ -111,7 +111,7 @@ async fn query(stream: &mut (impl tokio::io::AsyncRead + Unpin)) -> String {
 }
 
 /// Writes the configuration of a client whose broker cannot be reached.
-fn client(files: &Files, more: &str) -> std::path::PathBuf {
+pub(crate) fn client(files: &Files, more: &str) -> std::path::PathBuf {
     let keys = vectors().join("keys").display().to_string();
     let text = format!(
         "collectives = [\"mcollective\"]\n[broker]\nservers = [\"tls://localhost:1\"]\n\

@@ -331,6 +331,13 @@ impl Asking {
         Action::Ask(Asked { resumed: published, ..self.asked() })
     }
 
+    /// Lets the timeout of the current attempt begin now.
+    pub(super) fn restart_timeout(&mut self, now: Duration) {
+        if let State::Sent { deadline } = &mut self.state {
+            *deadline = now.saturating_add(self.timeout);
+        }
+    }
+
     /// Continues without asking the remaining nodes again.
     pub(super) fn skip(&mut self) {
         self.unknown.extend(std::mem::take(&mut self.open));

@@ -55,6 +55,12 @@ pub enum Event {
         /// The name of the node.
         node: Name,
     },
+    /// The driver has sent a request to a group of its nodes, or has waited for a rate limit to allow that. The
+    /// timeout begins again, so that the last group has as much time as the first.
+    Sending {
+        /// The request.
+        ask: AskId,
+    },
     /// Time has passed.
     Tick,
     /// The run is resumed after a crash. The events before this one come from its journal.

@@ -104,6 +104,14 @@ impl Run {
         asking.enter(node, judged);
     }
 
+    pub(super) fn on_sending(&mut self, ask: AskId) {
+        if let Some(Active::Asking(asking)) = &mut self.active
+            && asking.id == ask
+        {
+            asking.restart_timeout(self.now);
+        }
+    }
+
     /// Returns true if the run can continue without an absent node, as if it had never been found.
     ///
     /// A node that a step has touched may be down because of that step. If it did not count as failed,

@@ -1,5 +1,7 @@
 //! Runs a command's discovery: asks its source, the nodes, or both.
 
+use std::collections::BTreeSet;
+
 use antiphon_wire::{Filter, Identity};
 use tokio::time::Instant;
 
@@ -9,9 +11,10 @@ use crate::cli::CommandError;
 use crate::cli::job::Revisit;
 use crate::cli::judgement::Reach;
 use crate::cli::session::Session;
+use crate::connection::client::is_empty;
 use crate::connection::recipients::only_for;
-use crate::discovery::{Continue, Discovered, DiscoveryError, Method, Wanted, discover};
-use crate::gateways::{Search, SearchEvent, search};
+use crate::discovery::{Continue, Discovered, DiscoveryError, Method, Source, Wanted, discover};
+use crate::gateways::{Search, SearchEvent, Thoroughness, search};
 use crate::job::Coverage;
 use crate::request::filter::{literal_identities, named_by};
 
@@ -25,6 +28,10 @@ impl DiscoveryArgs {
     ) -> Result<Found, CommandError> {
         let purpose = self.purpose(session.client, wanted);
         let job_run = method.job_run;
+        let has_list = matches!(method.source, Some(Source::List { .. }));
+        let has_users_order = has_list
+            || (matches!(method.source, None | Some(Source::PuppetDb { query: None, .. }))
+                && literal_identities(&wanted.filter, &wanted.agent).is_some());
         let mut found;
         match std::mem::take(&mut method.revisit) {
             Revisit::Fleet { returned } => {
@@ -33,10 +40,16 @@ impl DiscoveryArgs {
             }
             Revisit::Nodes { returned, obstacles } => {
                 found = Box::pin(self.find_among(&returned, wanted, session)).await?;
+                if has_list && let Some(mut listed) = method.named(wanted, session.console).await? {
+                    let returned = BTreeSet::from_iter(std::mem::take(&mut found.nodes));
+                    listed.nodes.retain(|node| returned.contains(node));
+                    found.nodes = listed.nodes;
+                }
                 found.method = method.name;
                 found.reach.add_finding(obstacles, purpose, session).await;
             }
         }
+        found.has_users_order = has_users_order;
         match job_run {
             JobRun::None => found.reach.note_local(&wanted.collective, session),
             JobRun::First => found.reach.note_unasked(&wanted.collective, session),
@@ -89,6 +102,12 @@ impl DiscoveryArgs {
             }
         }
         let discovered = named.unwrap_or_default();
+        let is_whole_database =
+            matches!(method.source, Some(Source::PuppetDb { query: None, .. })) && is_empty(filter);
+        let is_strict = session.client.thoroughness() == Thoroughness::Strict;
+        if is_whole_database && (wanted.is_change || is_strict) {
+            Box::pin(reach.check_puppetdb(&discovered.nodes, (filter, purpose), session)).await?;
+        }
         if roll_call.is_some() {
             reach.rely_on_names();
         }

@@ -29,6 +29,8 @@ pub(in crate::cli) struct Found {
     pub(in crate::cli) pinged: BTreeSet<Identity>,
     /// True if a list or another source named the nodes, and no broadcast has confirmed them.
     pub(in crate::cli) is_listed: bool,
+    /// True if the user has listed the nodes in this order, in a file or with `-I`.
+    pub(in crate::cli) has_users_order: bool,
     pub(in crate::cli) duration: Duration,
     /// The names that answered a broadcast more than once. `None` if not every machine with one of
     /// the nodes' names was asked to answer.

@@ -137,7 +137,9 @@ impl JobRunPlan<'_> {
         if !is_harmless && !is_noop && limit.is_none() && !job.is_named_by_job_option() {
             chosen.found.reach.note_change();
         }
-        let pick = batch.pick(session.client.config.limit_random);
+        chosen.found.has_users_order &= job.keeps_order_of_lists();
+        let first = if chosen.found.has_users_order { Pick::Listed } else { Pick::First };
+        let pick = batch.pick(first, &session.client.config);
         let needs_reserve = limit.is_some() && matches!(acting, Acting::Followed(_));
         let candidates = if needs_reserve { chosen.found.nodes.clone() } else { Vec::new() };
         if let Some(limit) = limit.filter(|_| !job.is_named_by_job_option()) {

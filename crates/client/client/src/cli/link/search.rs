@@ -153,7 +153,7 @@ impl Job<'_> {
                     return Continue::Yes;
                 }
             };
-            if is_ping && let Pong::Answer { sender, delay } = &pong {
+            if is_ping && let Pong::Answer { sender, delay, .. } = &pong {
                 let answer = PingAnswer { sender: clean_line(sender).into_owned(), delay: *delay };
                 printed = self.show(&answer, session.console);
                 answers.push(answer);

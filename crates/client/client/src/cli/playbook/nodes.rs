@@ -120,8 +120,11 @@ pub(super) async fn find_nodes(
     for (name, set) in used_sets(playbook) {
         let wrong = |detail: String| PlaybookError::Nodes { set: name.clone(), detail };
         let set = set.expand(values);
-        let wanted =
-            Wanted { action: first_action(playbook, name), ..wanted(&set, session.client)? };
+        let wanted = Wanted {
+            action: first_action(playbook, name),
+            is_change: may_change(&playbook.steps, None, name),
+            ..wanted(&set, session.client)?
+        };
         let purpose = DiscoveryArgs::default().purpose(session.client, &wanted);
         let sought = Sought { name, set: &set, wanted: wanted.clone(), open };
         let Members { collective, mut nodes, mut silent, mut duplicates, mut reach, is_unsearched } =
@@ -141,10 +144,7 @@ pub(super) async fn find_nodes(
         if nodes.len() >= set.at_least || continues_rollout {
             job::add_search(&mut open.job, nodes.iter().chain(&silent), &mut reach, session)?;
         }
-        if may_change(&playbook.steps, None, name)
-            && set.limit.is_none()
-            && !open.job.is_named_by_job_option()
-        {
+        if wanted.is_change && set.limit.is_none() && !open.job.is_named_by_job_option() {
             reach.note_change();
         }
         found.has_gap |= reach.shortfall.has_gap();
@@ -179,7 +179,11 @@ pub(super) async fn find_nodes(
             found.shortfall.missed.lines().iter().for_each(|line| session.console.say(line));
             return Err(error);
         }
-        nodes.sort();
+        if set.list.is_some() && open.job.keeps_order_of_lists() {
+            found.fleet.listed_sets.insert(name.clone());
+        } else {
+            nodes.sort();
+        }
         let left_out = job::leave_out(open, &mut nodes, &mut Vec::new())?;
         left_out.report(session);
         found.excluded.extend(left_out.nodes.iter().map(|node| node.as_str().into()));
@@ -189,7 +193,7 @@ pub(super) async fn find_nodes(
                 silent.clear();
             }
             let keep = Limit::Count(limit.of_at_least_one(nodes.len()));
-            nodes = keep.apply(nodes, Pick::First);
+            nodes = keep.apply(nodes, Pick::Listed);
         }
         found.skipped.extend(silent.iter().map(|node| node.as_str().into()));
         let duplicates = match duplicates {
@@ -301,9 +305,10 @@ async fn one_set(
     Ok(Members { collective: wanted.collective, nodes, silent, duplicates, reach, is_unsearched })
 }
 
-/// Checks that no name of these sorted nodes is among the duplicates.
+/// Checks that no name of these nodes is among the duplicates.
 fn check_names(nodes: &[Identity], duplicates: &[Identity]) -> Result<(), String> {
-    let used = duplicates.iter().filter(|name| nodes.binary_search(name).is_ok());
+    let duplicates: BTreeSet<_> = duplicates.iter().collect();
+    let used = nodes.iter().filter(|name| duplicates.contains(name));
     let used: BTreeSet<&str> = used.map(Identity::as_str).collect();
     if used.is_empty() {
         return Ok(());

@@ -1,8 +1,9 @@
-//! Checks the logs of the Puppet runs that look successful in the replies to `last_run_summary`.
+//! Checks the logs of the Puppet runs in the replies to `last_run_summary`.
 //!
-//! After a compile error, Puppet applies its cached catalog, and only its log shows that. But a log can have
-//! 250 kB, and the logs of a whole fleet at once would crowd out the summaries. So they are fetched afterwards, a
-//! few at a time. Each is dropped as soon as it has been judged, because it contains diffs.
+//! After a compile error, Puppet applies its cached catalog, and only its log shows that. The same goes for the
+//! error of a failed run. But a log can have 250 kB, and the logs of a whole fleet at once would crowd out the
+//! summaries. So they are fetched afterwards, in a sliding window. Each is dropped as soon as it has been judged,
+//! because it contains diffs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,17 +14,16 @@ use super::ReqArgs;
 use super::run::Plan;
 use crate::cli::progress::new_bar;
 use crate::cli::session::Session;
+use crate::connection::regions::ReplyOrigin;
 use crate::one_line;
 use crate::replies::outputs::LastRun;
 use crate::replies::puppet_run::{LOG_LOST, missing_logs_warning, without_node};
-use crate::replies::results::Results;
+use crate::replies::results::{Results, RpcReply};
 use crate::replies::show_if;
-use crate::run::rpc::{Call, Progress, Recipients, call_on};
+use crate::run::rpc::{Batches, Call, Progress, call_in_window};
 
 /// The input that requests the log, and the output that contains it.
 const LOGS: &str = "logs";
-/// The number of logs that are requested at once.
-const LOGS_AT_ONCE: usize = 50;
 
 /// The reasons why logs could not be fetched, by node. Limit: the nodes of the command.
 type LogErrors = BTreeMap<String, String>;
@@ -48,9 +48,11 @@ impl ReqArgs {
             let replies = results.replies.iter_mut().filter(|reply| reply.status.is_ok());
             replies.for_each(|reply| LastRun::mark(&reply.sender, &mut reply.data));
         } else {
+            // A percentage refers to the nodes of the job.
+            let batches = self.batch.batches(session.client);
             // The job would take these requests for its action, and a missing log for a failure.
             let job = std::mem::take(&mut session.client.job);
-            errors = self.fetch_logs(plan, asked, results, session).await;
+            errors = self.fetch_logs(plan, (asked, batches), results, session).await;
             session.client.job = job;
         }
         // A warning would make cron send mail, so it is left out if the table marks all these nodes.
@@ -78,7 +80,7 @@ impl ReqArgs {
     async fn fetch_logs(
         &self,
         plan: &Plan,
-        asked: &[Identity],
+        (asked, batches): (&[Identity], Option<Batches>),
         results: &mut Results,
         session: &mut Session<'_>,
     ) -> LogErrors {
@@ -90,60 +92,61 @@ impl ReqArgs {
                 continue;
             }
             LastRun::mark(&reply.sender, &mut reply.data);
-            if LastRun::is_marked_unconfirmed(&reply.data) {
+            if LastRun::has_run(&reply.data) {
                 positions.entry(reply.sender.clone()).or_default().push(position);
             }
         }
         let nodes = asked.into_iter().filter(|node| positions.contains_key(node.as_str()));
         let nodes: Vec<_> = nodes.cloned().collect();
 
-        let batches = self.batch.batches(session.client);
-        let size = batches.map_or(LOGS_AT_ONCE, |batches| batches.size.min(LOGS_AT_ONCE));
+        if nodes.is_empty() || session.client.stop.is_cancelled() {
+            return LogErrors::new();
+        }
+
         let is_shown = !self.no_progress && !self.is_terse();
         let bar = new_bar("Checking logs: {pos} / {len}", nodes.len(), is_shown, session.console);
+        let mut call =
+            Call { batches, is_auxiliary: true, ..self.call(plan, Some(&nodes), session.client) };
+        call.data.insert(LOGS.to_owned(), true.into());
         let mut errors = LogErrors::new();
-        for batch in nodes.chunks(size) {
-            if session.client.stop.is_cancelled() {
-                break;
+        let mut on_log = |log: RpcReply, origin: ReplyOrigin| {
+            let mut positions = positions.get(&log.sender).into_iter().flatten();
+            let position = positions.find(|at| results.origins.get(**at) == Some(&origin));
+            let Some(summary) = position.and_then(|at| results.replies.get_mut(*at)) else {
+                return;
+            };
+            if log.status.is_ok() {
+                replace_summary(summary, log);
+            } else {
+                errors.insert(log.sender.clone(), without_node(log.reason(), &log.sender));
             }
-            let mut call = Call { batches: None, ..self.call(plan, Some(batch), session.client) };
-            call.data.insert(LOGS.to_owned(), true.into());
-            let mut report = |progress: Progress<'_>| match progress {
-                Progress::Answer(_) => bar.inc(1),
-                Progress::Trouble(trouble) => bar.suspend(|| session.console.warn(trouble)),
-            };
-            let logs = match call_on(Recipients::Awaited, session.client, &call, &mut report).await
-            {
-                Ok(logs) => logs,
-                // The summaries are still worth printing.
-                Err(error) => {
-                    errors.extend(batch.iter().map(|node| (node.to_string(), one_line(&error))));
-                    break;
-                }
-            };
-            results.stats.request_time += logs.stats.request_time;
-            let silent = logs.stats.no_responses.iter();
-            errors.extend(silent.map(|node| (node.clone(), LOG_LOST.to_owned())));
-            for (mut log, origin) in logs.replies.into_iter().zip(logs.origins) {
-                let mut positions = positions.get(&log.sender).into_iter().flatten();
-                let position = positions.find(|at| results.origins.get(**at) == Some(&origin));
-                let Some(summary) = position.and_then(|at| results.replies.get_mut(*at)) else {
-                    continue;
-                };
-                if !log.status.is_ok() {
-                    errors.insert(log.sender.clone(), without_node(log.reason(), &log.sender));
-                    continue;
-                }
-                // Puppet may have run again meanwhile, so the log counts only with its own summary.
-                LastRun::mark(&log.sender, &mut log.data);
-                match summary.data.remove(LOGS) {
-                    Some(empty) => log.data.insert(LOGS.to_owned(), empty),
-                    None => log.data.remove(LOGS),
-                };
-                summary.data = log.data;
+        };
+        let mut report = |progress: Progress<'_>| match progress {
+            Progress::Answer(_) => bar.inc(1),
+            Progress::Trouble(trouble) => bar.suspend(|| session.console.warn(trouble)),
+        };
+        match call_in_window(session.client, &call, &mut on_log, &mut report).await {
+            Ok(stats) => {
+                results.stats.request_time += stats.request_time;
+                errors.extend(stats.silent().map(|node| (node.clone(), LOG_LOST.to_owned())));
+            }
+            // The summaries are still worth printing.
+            Err(error) => {
+                errors.extend(nodes.iter().map(|node| (node.to_string(), one_line(&error))))
             }
         }
         bar.finish_and_clear();
         errors
     }
+}
+
+/// Replaces a summary by the one that has come with a log, and by the verdict on that log. Puppet may have run
+/// again meanwhile, so a log counts only with its own summary.
+fn replace_summary(summary: &mut RpcReply, mut log: RpcReply) {
+    LastRun::mark(&log.sender, &mut log.data);
+    match summary.data.remove(LOGS) {
+        Some(empty) => log.data.insert(LOGS.to_owned(), empty),
+        None => log.data.remove(LOGS),
+    };
+    summary.data = log.data;
 }

@@ -60,18 +60,14 @@ impl ReqArgs {
             let footer = if self.verbose { render::verbose_footer } else { render::finished_line };
             session.console.print(&footer(&shown.stats, style))?;
         } else if self.senders {
-            // With `--wait`, the list has only the nodes that are done, unless an option selects others.
-            let unless_given = if results.is_followed && view.conditions.is_empty() {
-                Show::Ok
-            } else {
-                Show::All
-            };
+            // The next command would act on failed nodes too, so only an option puts them on the list.
+            let unless_given = if view.conditions.is_empty() { Show::Ok } else { Show::All };
             let show = if self.display.is_some() { self.show() } else { unless_given };
             let names = render::senders(shown, action, show);
             let (names, with_names) = plain_names(names.lines(), verdict, session.console);
             verdict = with_names;
             session.console.print(&names)?;
-            if self.display.is_none() && !results.is_followed {
+            if self.display.is_none() && view.conditions.is_empty() && !results.is_followed {
                 warn_of_failed_senders(shown, action, session.console);
             }
         } else if self.format.is_document() {
@@ -217,7 +213,7 @@ fn warn_of_failed_senders(results: &Results, action: &Action, console: &mut Cons
     let failed = render::senders(results, action, Show::Failed);
     if !failed.is_empty() {
         console.warn(&format!(
-            "the list includes nodes on which the action failed: {}; to list only the others, use --display ok",
+            "the list leaves out the nodes on which the action failed: {}; to list those, use --display failed",
             some_nodes(failed.lines(), NAMED)
         ));
     }

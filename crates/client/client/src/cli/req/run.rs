@@ -356,6 +356,7 @@ impl ReqArgs {
             nodes,
             batches: self.batch.batches(client),
             judges_outputs: !self.is_question(plan, &client.job),
+            is_auxiliary: false,
             timeout: self.reply_timeout(plan, client),
         }
     }

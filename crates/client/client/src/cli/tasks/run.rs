@@ -130,7 +130,9 @@ impl CommandSpecificSteps for TaskSteps<'_> {
         _: &mut Job,
         _: &mut Session<'_>,
     ) -> Result<(), CommandError> {
-        chosen.found.nodes.sort();
+        if !chosen.found.has_users_order {
+            chosen.found.nodes.sort();
+        }
         Ok(())
     }
 

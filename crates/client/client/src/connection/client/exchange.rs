@@ -21,6 +21,8 @@ use crate::request::{Ask, RequestError, Route, SignedRequest, new_request_id, re
 
 /// The maximum number of signatures that are created at the same time.
 const SIGNING_MAX: usize = 8;
+/// The time after which a reply is stored in its job, so that its node does not count as silent after a kill.
+const STORED_AFTER: Duration = Duration::from_millis(250);
 
 /// A request id with a subscription for its replies. Several batches can be sent in one exchange.
 pub struct Exchange<'c> {
@@ -31,6 +33,8 @@ pub struct Exchange<'c> {
     subscription: Option<SubscriptionId>,
     /// The events that arrived while the gateways were asked for routes, in a limited number.
     deferred: VecDeque<ConnectionEvent>,
+    /// The time at which the replies that the job has only in memory are stored.
+    store_at: Option<Instant>,
 }
 
 /// The next event of an exchange.
@@ -140,6 +144,7 @@ impl Client {
             reply_to: reply_to.to_owned(),
             subscription: None,
             deferred: VecDeque::new(),
+            store_at: None,
         })
     }
 
@@ -154,7 +159,14 @@ impl Client {
         let reply_to = reply_subject(collective, &self.signer, &id)?.to_string();
         let subscription = Some(self.connection.subscribe_for(reply_to.clone(), nodes).await?);
         self.last_sent = None;
-        Ok(Exchange { client: self, id, reply_to, subscription, deferred: VecDeque::new() })
+        Ok(Exchange {
+            client: self,
+            id,
+            reply_to,
+            subscription,
+            deferred: VecDeque::new(),
+            store_at: None,
+        })
     }
 }
 
@@ -305,13 +317,22 @@ impl Exchange<'_> {
         deadline: Instant,
     ) -> Result<Heard, ConnectionError> {
         loop {
+            if self.store_at.is_some_and(|at| at <= Instant::now()) {
+                // After an error, the results stay in memory. The next batch or the end of the command reports it.
+                self.save_answers().ok();
+            }
             let heard = match self.deferred.pop_front() {
                 Some(heard) => heard,
                 None => tokio::select! {
                     biased;
                     () = self.client.stop.cancelled() => return Ok(Heard::Own(Next::Stopped)),
                     heard = self.client.connection.next() => heard?,
-                    () = sleep_until(deadline) => return Ok(Heard::Own(Next::TimedOut)),
+                    () = sleep_until(self.store_at.map_or(deadline, |at| at.min(deadline))) => {
+                        if deadline <= Instant::now() {
+                            return Ok(Heard::Own(Next::TimedOut));
+                        }
+                        continue;
+                    }
                 },
             };
             match heard {
@@ -361,10 +382,12 @@ impl Exchange<'_> {
     /// Passes the result in a node's reply to the job.
     pub(crate) fn note_reply(&mut self, sender: &str, result: NodeResult) {
         self.client.job.on_reply(&self.id, sender, result);
+        self.store_at.get_or_insert_with(|| Instant::now() + STORED_AFTER);
     }
 
     /// Adds the answers so far to the stored file of the job, if there is one.
     pub(crate) fn save_answers(&mut self) -> Result<(), ExchangeError> {
+        self.store_at = None;
         Ok(self.client.job.save_pending_results()?)
     }
 

@@ -52,6 +52,11 @@ impl LastRun {
         data.get(UNCONFIRMED).is_some_and(|is_unconfirmed| *is_unconfirmed == true)
     }
 
+    /// Returns false if Puppet has never run on the node, so that it has no log.
+    pub(crate) fn has_run(data: &Map<String, Value>) -> bool {
+        data.get("lastrun").and_then(Value::as_u64) != Some(0)
+    }
+
     /// Judges the reply of a node.
     pub(crate) fn of(node: &str, data: &Map<String, Value>) -> Self {
         let counter = |name: &str| data.get(name).and_then(Value::as_u64);
@@ -105,7 +110,7 @@ impl LastRun {
 fn judge(node: &str, data: &Map<String, Value>) -> RunVerdict {
     let summary = RunSummary(data);
     let counter = |name: &str| data.get(name).and_then(Value::as_u64);
-    let result = if counter("lastrun") == Some(0) {
+    let result = if !LastRun::has_run(data) {
         RunResult::Failed("Puppet has never run".to_owned())
     } else if data.get("summary").is_some_and(Value::is_object) {
         let began = if has_log(data) { summary.began_at() } else { None };

@@ -1,6 +1,7 @@
 //! The driver of a run. It passes events from brokers, programs, users and the clock to the state
 //! machine, and executes the actions that this returns. Each event is written to the journal first.
 
+mod action;
 mod error;
 mod followed_action;
 mod lost_broker;
@@ -12,26 +13,21 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use antiphon_playbook::journal::{Record, replay};
-use antiphon_playbook::{
-    Action, Answer, AskId, Asked, Event, HERE, Outcome, Playbook, Purpose, Request, Run,
-};
-use antiphon_wire::{Agent, Filter};
-use serde_json::{Map, Value, json};
+use antiphon_playbook::{Action, Answer, Asked, Event, HERE, Outcome, Playbook, Request, Run};
+use serde_json::{Map, Value};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use error::DriveError;
 pub use watcher::{Question, Watcher};
 
+use self::action::PlainAction;
 use self::followed_action::{FollowedAction, JournaledStarts};
 use super::check::data;
-use super::collective::by_collective;
 use super::local;
 use super::store::{Begun, Folder, Journal};
-use crate::connection::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
-use crate::replies::results::RpcReply;
+use crate::connection::client::{Client, deadline};
 use crate::request::ddl::find;
-use crate::request::{Ask, new_request_id};
 use crate::run::rollout::followed_work;
 use crate::run::tasks;
 
@@ -208,8 +204,8 @@ impl Driver {
                         Box::pin(self.follow_action(asked, followed, client, watcher)).await
                     }
                     (Ok((data, _)), None) => {
-                        let body = json!({"agent": agent, "action": action, "data": data});
-                        self.ask_nodes(asked, agent, &body, client, watcher).await
+                        let plain = PlainAction { agent, action, data };
+                        Box::pin(self.ask_nodes(asked, plain, client, watcher)).await
                     }
                     (Err(message), _) => self.refuse(asked, &message, watcher),
                 }
@@ -246,81 +242,6 @@ impl Driver {
             self.handle(event, watcher)?;
         }
         Ok(())
-    }
-
-    async fn ask_nodes(
-        &mut self,
-        asked: &Asked,
-        agent: &str,
-        body: &Value,
-        client: &mut Client,
-        watcher: &mut dyn Watcher,
-    ) -> Result<(), DriveError> {
-        let main = client.config.main_collective.clone();
-        let ttl = client.config.ttl;
-        let groups = by_collective(&asked.nodes, &self.begun.collectives, &main);
-        let groups = groups.map_err(ExchangeError::from)?;
-        let agent = Agent::try_from(agent).map_err(ExchangeError::from)?;
-        let filter = Filter { agent: vec![agent.to_string()], ..Filter::default() };
-        let message = body.to_string().into_bytes();
-        let id = new_request_id(client.signer().version()).map_err(ExchangeError::from)?;
-        let mut exchange = client.open_for(id, &main, asked.nodes.len()).await?;
-        for (index, (collective, nodes)) in groups.iter().enumerate() {
-            let ask = Ask { collective, agent: &agent, filter: &filter, message: &message, ttl };
-            let sent = exchange.send(&ask, Targets::Nodes(nodes)).await;
-            // A request is signed for all nodes of a collective before any of them gets it.
-            if index == 0 && matches!(sent, Err(ExchangeError::Request(_))) {
-                self.note_unsent(asked)?;
-            }
-            sent?;
-        }
-        while self.run.open_ask() == Some(asked.id) {
-            let event = self.listen(asked.id, &mut exchange, watcher).await?;
-            if let Some(mut event) = event {
-                // Otherwise an undo or a thaw would fail for ever where a person has enabled Puppet.
-                // This comes before the journal, so that runs of earlier releases replay unchanged.
-                if let Event::Answered { answer, .. } = &mut event
-                    && (self.is_reversal || asked.purpose == Purpose::Undo)
-                    && answer.reports_already_so(&asked.request)
-                {
-                    answer.status = 0;
-                }
-                self.handle(event, watcher)?;
-            }
-        }
-        Ok(exchange.close().await?)
-    }
-
-    async fn listen(
-        &mut self,
-        ask: AskId,
-        exchange: &mut Exchange<'_>,
-        watcher: &mut dyn Watcher,
-    ) -> Result<Option<Event>, DriveError> {
-        let until = self.next_deadline();
-        let next = self.wait_unless_stopped(exchange.next(until), watcher).await?;
-        let Some(next) = next.transpose()? else { return Ok(None) };
-        let transport = match next {
-            Next::Answer { transport, .. } => transport,
-            Next::Trouble(trouble) => {
-                self.warn(&trouble, watcher);
-                return Ok(None);
-            }
-            Next::TimedOut | Next::Stopped => return Ok(Some(Event::Tick)),
-        };
-        match transport.reply() {
-            Ok(reply) => {
-                let RpcReply { sender, status, message, data, .. } = RpcReply::read(&reply);
-                let data = Value::Object(data);
-                let answer = Answer { status: status.0, message, data, ..Answer::default() };
-                Ok(Some(Event::Answered { ask, node: sender.into(), answer }))
-            }
-            Err(error) => {
-                let sender = transport.sender().unwrap_or("an unnamed node");
-                self.warn(&format!("invalid reply from {sender}: {error}"), watcher);
-                Ok(None)
-            }
-        }
     }
 
     /// Runs a program or calls a webhook.

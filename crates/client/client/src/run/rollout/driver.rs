@@ -239,6 +239,9 @@ impl<'a> Driver<'a> {
             self.window.close();
             self.interrupted_until.get_or_insert(self.now() + ACCEPTANCE_WAIT);
         } else if !self.error.as_ref().is_some_and(is_refusal) {
+            if !self.rate.has_asked() {
+                Box::pin(self.refresh_room(client)).await?;
+            }
             self.start_nodes(client).await?;
             self.send_pings(client).await?;
             self.send_polls(client).await?;
@@ -281,23 +284,18 @@ impl<'a> Driver<'a> {
     /// Returns the nodes to whose regions there is a route, and withdraws all nodes of the other regions.
     async fn routable(
         &mut self,
-        nodes: Vec<Identity>,
+        mut nodes: Vec<Identity>,
         client: &mut Client,
     ) -> Result<Vec<Identity>, ExchangeError> {
         let Some(routes) = &mut self.routes else { return Ok(nodes) };
         let mut deferred = VecDeque::new();
-        let routable = routes.routable(&nodes, client, &mut deferred).await;
+        let unroutable = routes.take_unroutable(&mut nodes, client, &mut deferred).await;
         self.warnings.extend(routes.take_warnings());
-        deferred.into_iter().for_each(|event| self.on_event(event, client));
-        let routable = routable?;
-        if routable.len() < nodes.len() {
-            let region = |node: &Identity| client.region(node.as_str());
-            let open: BTreeSet<_> = routable.iter().map(region).collect();
-            let lost: BTreeSet<_> =
-                nodes.iter().map(region).filter(|it| !open.contains(it)).collect();
-            self.window.withdraw(|node| lost.contains(&region(node)));
+        if unroutable.as_ref().is_ok_and(|unroutable| !unroutable.is_empty()) {
+            self.window.withdraw(|node| routes.may_be_lost(node, client));
         }
-        Ok(routable)
+        deferred.into_iter().for_each(|event| self.on_event(event, client));
+        unroutable.map(|_| nodes)
     }
 
     async fn send_pings(&mut self, client: &mut Client) -> Result<(), ExchangeError> {

@@ -1,6 +1,6 @@
 //! Sends the batches of a call, and collects their replies.
 
-mod rate;
+mod window;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::{Call, CallError, INVALID_REPLY, Progress, Recipients, patience_for};
 use crate::connection::client::{Exchange, Next, Targets, deadline};
 use crate::connection::regions::ReplyOrigin;
 use crate::discovery::Continue;
-use crate::gateways::{RateWatch, RouteWatch, SilenceWatch, Survey};
+use crate::gateways::{Dispatcher, Pacing, SilenceWatch, Survey};
 use crate::job::{NodeResult, Remark, State};
 use crate::replies::last_lines::LastLines;
 use crate::replies::results::{Results, RpcReply, Stats, Status};
@@ -43,14 +43,12 @@ pub(super) struct Run<'a, 'c> {
     silent: BTreeSet<String>,
     /// The search for all nodes that an earlier batch has made.
     survey: Option<Survey>,
-    rate: RateWatch,
-    /// The nodes that were last sent the request, until the gateways are asked about them.
-    last_group: Vec<Identity>,
+    dispatcher: Dispatcher<'a>,
 }
 
 impl<'a, 'c> Run<'a, 'c> {
     pub(super) fn new(
-        exchange: Exchange<'c>,
+        mut exchange: Exchange<'c>,
         call: &'a Call<'a>,
         ttl: Duration,
     ) -> Result<Self, CallError> {
@@ -68,6 +66,15 @@ impl<'a, 'c> Run<'a, 'c> {
             ..Results::new(agent.to_string(), call.action.to_owned(), stats)
         };
         let message = body.to_string().into_bytes();
+        let action = (call.ddl.metadata.name.as_str(), call.action);
+        let pacing = if !changes_nothing(action.0, action.1) {
+            Pacing::Cautious
+        } else if call.is_auxiliary {
+            Pacing::Announced
+        } else {
+            Pacing::None
+        };
+        let dispatcher = Dispatcher::new(call.collective, action, pacing, &mut exchange);
         Ok(Self {
             exchange,
             call,
@@ -80,13 +87,12 @@ impl<'a, 'c> Run<'a, 'c> {
             recipients: Recipients::Awaited,
             silent: BTreeSet::new(),
             survey: None,
-            rate: RateWatch::default(),
-            last_group: Vec::new(),
+            dispatcher,
         })
     }
 
     /// Returns the batches, in order. A service request has one batch.
-    pub(super) fn groups(&self) -> Vec<Targets<'a>> {
+    pub(super) fn batches(&self) -> Vec<Targets<'a>> {
         match (self.call.nodes, self.call.batches) {
             (None, _) => vec![Targets::Service],
             (Some(nodes), None) => vec![Targets::Nodes(nodes)],
@@ -101,58 +107,35 @@ impl<'a, 'c> Run<'a, 'c> {
         progress: &mut dyn FnMut(Progress<'_>),
     ) -> Result<(), CallError> {
         let pause = self.call.batches.map_or(Duration::ZERO, |batches| batches.pause);
-        let Call { collective, ddl, action, .. } = self.call;
-        let mut routes = RouteWatch::new(collective, &ddl.metadata.name, action);
-        let may_change = !changes_nothing(&ddl.metadata.name, action);
         let mut needs_pause = false;
-        let groups = self.groups();
-        for (index, &group) in groups.iter().enumerate() {
+        let batches = self.batches();
+        for (index, &batch) in batches.iter().enumerate() {
             if self.exchange.has_too_many_failures() {
-                groups.iter().skip(index).for_each(|unsent| self.withdraw(*unsent));
+                batches.iter().skip(index).for_each(|unsent| self.withdraw(*unsent));
                 break;
             }
             if std::mem::take(&mut needs_pause) && !self.exchange.pause(pause).await {
                 break;
             }
-            let routable;
-            let group = match group {
-                // The discovery has just shown the routes for the first batch. Nodes that are held back
-                // from a later one stay askable for the job's next run.
-                Targets::Nodes(batch) if index > 0 && self.exchange.is_acting() => {
-                    let (client, deferred) = self.exchange.lend_client();
-                    routable = routes.routable(batch, client, deferred).await?;
-                    routes
-                        .take_warnings()
-                        .for_each(|warning| progress(Progress::Trouble(&warning)));
-                    if routable.is_empty() {
-                        continue;
-                    }
-                    Targets::Nodes(&routable)
-                }
-                Targets::Nodes(_) | Targets::Broadcast | Targets::Service => group,
-            };
-            needs_pause = true;
+            let earlier_namesakes = self.results.silent_namesakes.len();
             let mut sent = Vec::new();
             let mut sending = Ok(());
-            let group = match group {
-                // A query that a rate limit has refused can simply be repeated, so it is sent at once.
-                Targets::Nodes(batch)
-                    if self.exchange.is_acting() && may_change && !batch.is_empty() =>
-                {
-                    sending = Box::pin(self.send_in_groups(batch, &mut sent, progress)).await;
-                    // If only a later group has failed, the earlier ones have acted, and their replies are needed.
-                    if sent.is_empty() && sending.is_err() {
-                        return sending;
-                    }
-                    Targets::Nodes(&sent)
+            let batch = if let Targets::Nodes(nodes) = batch {
+                sending = Box::pin(self.send_in_groups(nodes, &mut sent, progress)).await;
+                // If only a later group has failed, the earlier ones have acted, and their replies are needed.
+                // Nodes that are held back stay askable for the job's next run.
+                if sent.is_empty() {
+                    sending?;
+                    continue;
                 }
-                Targets::Nodes(_) | Targets::Broadcast | Targets::Service => {
-                    self.send(group).await?;
-                    group
-                }
+                Targets::Nodes(&sent)
+            } else {
+                self.send(batch).await?;
+                batch
             };
-            let mut watch = self.watch(group);
-            let gathered = self.gather(group, watch.as_mut(), progress).await;
+            needs_pause = true;
+            let mut watch = self.watch(batch);
+            let gathered = self.gather(batch, earlier_namesakes, watch.as_mut(), progress).await;
             if let Some(mut watch) = watch {
                 self.survey = watch.survey.take();
                 watch.close(&mut self.exchange).await;
@@ -165,6 +148,57 @@ impl<'a, 'c> Run<'a, 'c> {
             self.exchange.save_answers()?;
         }
         Ok(())
+    }
+
+    /// Sends a batch in as many groups as the limits on its way require, and adds the nodes of each to `sent`.
+    async fn send_in_groups(
+        &mut self,
+        batch: &[Identity],
+        sent: &mut Vec<Identity>,
+        progress: &mut dyn FnMut(Progress<'_>),
+    ) -> Result<(), CallError> {
+        self.dispatcher.add(batch);
+        while self.dispatcher.has_waiting_nodes() {
+            let group = self.send_next_group(progress).await?;
+            self.await_replies_of(&group);
+            sent.extend(group);
+            if self.dispatcher.has_waiting_nodes() {
+                // The next group may have to wait, and the user may kill the command meanwhile.
+                let now = Instant::now();
+                loop {
+                    let next = self.exchange.next(now).await?;
+                    if self.read(next, progress).is_some() {
+                        break;
+                    }
+                }
+                self.exchange.save_answers()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the request to the waiting nodes that may get it now, and returns them.
+    async fn send_next_group(
+        &mut self,
+        progress: &mut dyn FnMut(Progress<'_>),
+    ) -> Result<Vec<Identity>, CallError> {
+        let group = self.dispatcher.next_group(&mut self.exchange).await?;
+        self.dispatcher.take_warnings().iter().for_each(|it| progress(Progress::Trouble(it)));
+        if !group.is_empty() {
+            self.send(Targets::Nodes(&group)).await?;
+        }
+        Ok(group)
+    }
+
+    /// Notes the replies to expect from a group, beyond one for each name.
+    fn await_replies_of(&mut self, group: &[Identity]) {
+        let regions = &self.exchange.lend_client().0.regions;
+        for node in group {
+            let origins = regions.namesakes(node.as_str());
+            self.results
+                .silent_namesakes
+                .extend(origins.map(|origin| (node.to_string(), origin.clone())));
+        }
     }
 
     /// Removes the nodes of a batch that is not sent from the statistics, where they would look silent.
@@ -203,13 +237,25 @@ impl<'a, 'c> Run<'a, 'c> {
         Ok(())
     }
 
+    /// Returns true if a node with this name has not replied.
+    fn awaits(&self, name: &str) -> bool {
+        let Results { stats, silent_namesakes, .. } = &self.results;
+        let has_silent_namesake = || {
+            let mut following = silent_namesakes.range((name.to_owned(), ReplyOrigin::Own)..);
+            following.next().is_some_and(|(namesake, _)| namesake == name)
+        };
+        stats.no_responses.contains(name) || (!silent_namesakes.is_empty() && has_silent_namesake())
+    }
+
     /// Returns the watch for a batch whose nodes were only named, and so may be unable to reply.
     fn watch(&mut self, group: Targets<'_>) -> Option<SilenceWatch<'a>> {
         let Targets::Nodes(nodes) = group else { return None };
         let (Recipients::Named(guess) | Recipients::Queried(guess)) = self.recipients else {
             return None;
         };
-        self.silent = nodes.iter().map(Identity::to_string).collect();
+        // The nodes of the first groups may have replied already.
+        let silent = nodes.iter().filter(|node| self.awaits(node.as_str()));
+        self.silent = silent.map(Identity::to_string).collect();
         let Call { collective, ddl, action, .. } = self.call;
         let action = (ddl.metadata.name.as_str(), *action);
         let mut watch = SilenceWatch::new(collective, action, guess, patience_for(nodes.len()));
@@ -219,23 +265,15 @@ impl<'a, 'c> Run<'a, 'c> {
     }
 
     /// Collects replies until the batch is complete. Late replies to earlier batches count too.
+    /// `earlier_namesakes` is the number of replies that these have left open, from second nodes with one name.
     async fn gather(
         &mut self,
         mut group: Targets<'_>,
+        earlier_namesakes: usize,
         mut watch: Option<&mut SilenceWatch<'a>>,
         progress: &mut dyn FnMut(Progress<'_>),
     ) -> Result<Continue, CallError> {
         let until = deadline(Instant::now(), self.call.timeout);
-        let earlier_namesakes = self.results.silent_namesakes.len();
-        if let Targets::Nodes(nodes) = group {
-            let regions = &self.exchange.lend_client().0.regions;
-            for node in nodes {
-                let origins = regions.namesakes(node.as_str());
-                self.results
-                    .silent_namesakes
-                    .extend(origins.map(|origin| (node.to_string(), origin.clone())));
-            }
-        }
         while !self.results.stats.is_complete(&mut group)
             || self.results.silent_namesakes.len() > earlier_namesakes
         {
@@ -245,28 +283,40 @@ impl<'a, 'c> Run<'a, 'c> {
                 }
                 None => self.exchange.next(until).await?,
             };
-            match next {
-                Next::Answer { transport, .. } => match transport.reply() {
+            if let Some(end) = self.read(next, progress) {
+                return Ok(end);
+            }
+        }
+        Ok(Continue::Yes)
+    }
+
+    /// Handles an event of the exchange. If it ends the wait, returns whether the call continues.
+    fn read(&mut self, next: Next, progress: &mut dyn FnMut(Progress<'_>)) -> Option<Continue> {
+        match next {
+            Next::Answer { transport, .. } => {
+                let sender = transport.sender();
+                self.dispatcher.on_reply(sender.unwrap_or_default());
+                match transport.reply() {
                     Ok(reply) => {
                         let regions = &self.exchange.lend_client().0.regions;
-                        let origin = regions.origin_of(transport.sender().unwrap_or_default());
+                        let origin = regions.origin_of(sender.unwrap_or_default());
                         self.enter(RpcReply::read(&reply), origin, progress);
                     }
                     Err(error) => {
                         let result = NodeResult::new(State::Failed, INVALID_REPLY);
-                        self.exchange.note_reply(transport.sender().unwrap_or_default(), result);
-                        let sender = clean(transport.sender().unwrap_or("an unnamed node"));
+                        self.exchange.note_reply(sender.unwrap_or_default(), result);
+                        let sender = clean(sender.unwrap_or("an unnamed node"));
                         progress(Progress::Trouble(&format!(
                             "invalid reply from {sender}: {error}"
                         )));
                     }
-                },
-                Next::Trouble(trouble) => progress(Progress::Trouble(&trouble)),
-                Next::TimedOut => return Ok(Continue::Yes),
-                Next::Stopped => return Ok(Continue::No),
+                }
             }
+            Next::Trouble(trouble) => progress(Progress::Trouble(&trouble)),
+            Next::TimedOut => return Some(Continue::Yes),
+            Next::Stopped => return Some(Continue::No),
         }
-        Ok(Continue::Yes)
+        None
     }
 
     fn enter(
@@ -299,21 +349,15 @@ impl<'a, 'c> Run<'a, 'c> {
         };
         self.exchange.note_reply(&reply.sender, result);
         self.results.count(&reply);
-        let Results { stats, replies, origins, silent_namesakes, .. } = &mut self.results;
-        if !silent_namesakes.is_empty() {
-            silent_namesakes.remove(&(reply.sender.clone(), origin.clone()));
+        if !self.results.silent_namesakes.is_empty() {
+            self.results.silent_namesakes.remove(&(reply.sender.clone(), origin.clone()));
         }
-        let first_origin = (reply.sender.clone(), ReplyOrigin::Own);
-        if silent_namesakes
-            .range(first_origin..)
-            .next()
-            .is_none_or(|(name, _)| *name != reply.sender)
-        {
+        if !self.awaits(&reply.sender) {
             self.silent.remove(&reply.sender);
         }
-        replies.push(reply);
-        origins.push(origin);
-        progress(Progress::Answer(stats));
+        self.results.replies.push(reply);
+        self.results.origins.push(origin);
+        progress(Progress::Answer(&self.results.stats));
     }
 
     pub(super) async fn finish(mut self) -> Results {

@@ -55,6 +55,7 @@ impl<'a> Asked<'a> {
             nodes: Some(nodes),
             batches: None,
             judges_outputs: true,
+            is_auxiliary: true,
             timeout,
         };
         ask(client, &request, id, progress).await

@@ -63,6 +63,7 @@ pub(crate) async fn look_at(
         nodes: Some(nodes),
         batches: None,
         judges_outputs: true,
+        is_auxiliary: true,
         timeout,
     };
     let mut trouble = |event: Progress<'_>| {

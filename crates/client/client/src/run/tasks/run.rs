@@ -29,6 +29,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 const INTERRUPTED: &str = "interrupted before the task was started";
 /// The reason for nodes whose batch was held back.
 const HELD_BACK: &str = "not started, because there is no route to its region";
+/// The reason for nodes whose group was held back. A warning has the details.
+const WITHHELD: &str = "not started, because its region is lost, or a rate limit has no room";
 /// The reason for nodes whose batch `--stop-at` forbids.
 const STOPPED: &str = "not started, because too many nodes have failed";
 
@@ -99,10 +101,9 @@ pub(crate) async fn run_in_batches(
         }
         let mut batch = batch.to_vec();
         if index > 0 && client.job.is_task(run.id.request_id()) {
-            let routable = routes.routable(&batch, client, &mut VecDeque::new()).await;
-            let routable: BTreeSet<_> = routable.map_err(CallError::from)?.into_iter().collect();
+            let held_back = routes.take_unroutable(&mut batch, client, &mut VecDeque::new()).await;
+            let held_back = held_back.map_err(CallError::from)?;
             routes.take_warnings().for_each(|warning| progress(Event::Trouble(&warning)));
-            let held_back = batch.extract_if(.., |node| !routable.contains(node)).collect();
             outcomes.extend(not_run(held_back, HELD_BACK, progress));
         }
         if client.stop.is_cancelled() {
@@ -297,7 +298,12 @@ impl Asked<'_> {
             };
             let (id, request) = (Some(&run.id), ("run_no_wait", data));
             let first = self.ask(client, request.clone(), id, &nodes, progress).await?;
-            let silent = silent(&nodes, &first);
+            let mut silent = silent(&nodes, &first);
+            if !client.stop.is_cancelled() {
+                let withheld =
+                    silent.extract_if(.., |node| first.stats.not_asked.contains(node.as_str()));
+                refused.extend(not_run(withheld.collect(), WITHHELD, progress));
+            }
             let mut replies = first.replies;
             if !silent.is_empty() && !client.stop.is_cancelled() {
                 replies.extend(self.ask(client, request, id, &silent, progress).await?.replies);

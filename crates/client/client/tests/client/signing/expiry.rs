@@ -108,9 +108,15 @@ fn end_all_work() {
     NODES.iter().for_each(|name| with(name, |node| node.run_time = Duration::ZERO));
 }
 
-/// Returns a user whose list has more nodes than one group, and their names.
+/// Returns a user whose list has more nodes than one group behind a gateway that announces no limits, and
+/// their names.
 async fn user_with_two_groups() -> (User, Vec<&'static str>) {
     let user = User::with_nodes().await;
+    crate::evidence::gateway(&user.broker, "eu-1", |answer, _| {
+        answer.regions.remove("ap");
+        (answer.carried, answer.limits) = (u64::MAX, None);
+    })
+    .await;
     let mut names = NODES.to_vec();
     for number in 0..110 {
         let name: &'static str = format!("n{number}.far.us").leak();

@@ -240,8 +240,8 @@ fn not_run_answer(reason: &str) -> Answer {
     Answer { status: 1, message: format!("not run: {reason}"), ..Answer::default() }
 }
 
-/// Returns the answer for a node that was not sent the request, because it is offline.
-fn absent_answer(reason: &str) -> Answer {
+/// Returns the answer for a node that was not sent the request, because it cannot be reached.
+pub(super) fn absent_answer(reason: &str) -> Answer {
     Answer { is_absent: true, ..not_run_answer(reason) }
 }
 

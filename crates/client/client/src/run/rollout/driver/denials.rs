@@ -9,7 +9,7 @@
 //! | start | the result is unknown, and the node keeps its slot | the node has not run |
 //! | poll | the command waits for the node | the result is unknown, and the node is polled no more |
 //!
-//! A ping that a rate limit has refused is repeated.
+//! A ping that a rate limit has refused is repeated, for up to a minute.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -80,7 +80,7 @@ impl Driver<'_> {
         }
         let mut denials = Denials::default();
         if let Some(sent) = sent.filter(|_| passes_gateway) {
-            denials = self.ask_gateways(sent, &purpose, &nodes, client).await?;
+            denials = self.ask_gateways(sent, &purpose, client).await?;
             // Further replies may have arrived meanwhile.
             let awaited = self.open.get(&subscription).map(|request| &request.awaited);
             nodes.retain(|node| awaited.is_some_and(|awaited| awaited.contains(node)));
@@ -132,7 +132,7 @@ impl Driver<'_> {
             };
             if is_in(&denied) {
                 self.window.start_without_ping(node);
-            } else if is_in(&denials.limited) {
+            } else if is_in(&denials.limited) && self.rate.may_repeat_ping() {
                 self.window.ping_again(node);
             } else {
                 self.window.on_ping_timeout(node, self.now());
@@ -151,16 +151,14 @@ impl Driver<'_> {
         Intent { caller, agent: agent.to_owned(), action: action.map(str::to_owned) }
     }
 
-    /// Returns the denials of a request to which the `silent` nodes have not replied, and notes any rate limit.
-    pub(super) async fn ask_gateways(
+    /// Returns the denials of a request.
+    async fn ask_gateways(
         &mut self,
         sent: Sent,
         purpose: &Purpose,
-        silent: &[Identity],
         client: &mut Client,
     ) -> Result<Denials, ExchangeError> {
         let (request, work) = (self.intent(purpose, client), self.intent(&Purpose::Start, client));
-        let sent_at = sent.at;
         let mut deferred = VecDeque::new();
         let denials = denials(sent, request, work, client, &mut deferred).await;
         deferred.into_iter().for_each(|event| self.on_event(event, client));
@@ -170,9 +168,7 @@ impl Driver<'_> {
                 self.disturbed_at = self.now();
                 Ok(Denials::default())
             }
-            result => {
-                result.inspect(|it| self.rate.on_report(&it.limited, sent_at, silent, client))
-            }
+            result => result,
         }
     }
 }

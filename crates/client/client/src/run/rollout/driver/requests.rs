@@ -63,7 +63,7 @@ impl Driver<'_> {
         if purpose == Purpose::Start {
             client.job.expect_start(&id);
             // The replies of many nodes are spread over several connections to the broker. The connection can
-            // do that for only one subscription at a time. Pings and polls go to few nodes at once.
+            // do that for only one subscription at a time. The replies to pings are small, and polls go to few nodes.
             if self.open.values().all(|request| request.purpose != Purpose::Start) {
                 at_once = nodes.len();
             }

@@ -11,7 +11,6 @@ use antiphon_wire::Identity;
 
 use super::node::Phase;
 use super::{Change, Window};
-use crate::connection::recipients::GROUP_MAX;
 
 /// The time after which the window no longer counts on the reply to a ping.
 const EXPECTED_WITHIN: Duration = Duration::from_millis(500);
@@ -46,7 +45,7 @@ impl Window {
         }
         let wanted = free.saturating_add(self.tally.late).saturating_sub(self.tally.pinged);
         let queue = self.indexes.queue.iter().map(|(_, name)| name).filter(|name| admit(name));
-        let names: Vec<_> = queue.take(wanted.min(GROUP_MAX)).cloned().collect();
+        let names: Vec<_> = queue.take(wanted).cloned().collect();
         for name in &names {
             self.update(name, |node| {
                 node.phase = Phase::Pinged { at: now, is_late: false };

@@ -25,10 +25,35 @@ async fn table_of_last_runs_shows_a_compile_error_and_a_missing_log() {
 
     let ended = site.run_with_options(&format!("{SUMMARY} --group --job look")).await;
 
-    assert_eq!((ended.code(), logs_fetched()), (0, [1, 0, 0, 1]), "{ended:#?}");
+    assert_eq!((ended.code(), logs_fetched()), (0, [1, 0, 1, 1]), "{ended:#?}");
     assert!(ended.out.contains("Unknown variable: 'prot'"), "{ended:#?}");
     assert!(has_row(&ended, "changed 0 resources; unconfirmed 1"), "{ended:#?}");
     assert_eq!(site.nodes_of("look").await["done"], json!(NODES));
+}
+
+/// Simulates a node with Puppet. The log of each fortieth is lost.
+fn losing_logs(identity: &str, body: &serde_json::Value) -> Vec<String> {
+    let number: usize = identity.trim_start_matches('n').parse().unwrap();
+    let is_lost = body["data"]["logs"] == true && number.is_multiple_of(40);
+    if is_lost { Vec::new() } else { puppet_node(identity, body) }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_logs_do_not_hold_up_the_others_unless_they_fill_a_batch() {
+    let site = Site::empty();
+    puppet_nodes::reset();
+    for number in 1..=200 {
+        site.start(&[(format!("n{number}").leak(), losing_logs)]).await;
+    }
+    for (options, timeouts) in [("", 1), ("--batch 2 --batch-sleep 0", 3)] {
+        let began = tokio::time::Instant::now();
+
+        let line = format!("{SUMMARY} --group --timeout 100 {options}");
+        let ended = site.run_with_options(&line).await;
+
+        assert!(has_row(&ended, "changed 0 resources; unconfirmed 5"), "{ended:#?}");
+        assert_eq!(began.elapsed().as_secs() / 100, timeouts, "{options}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
