@@ -30,7 +30,11 @@ type commandLine struct {
 	action      string
 	inputs      map[string]string
 	limit       string
+	limitSeed   int64
 	batch       int
+	batchSleep  int
+	workers     int
+	senders     bool
 	json        bool
 }
 
@@ -41,7 +45,16 @@ func (line *commandLine) parse(args []string) (string, error) {
 	req.Arg("action", "").Required().StringVar(&line.action)
 	req.Arg("inputs", "").StringMapVar(&line.inputs)
 	req.Flag("limit", "").StringVar(&line.limit)
+	req.Flag("limit-seed", "").Int64Var(&line.limitSeed)
 	req.Flag("batch", "").IntVar(&line.batch)
+	req.Flag("batch-sleep", "").Default("1").IntVar(&line.batchSleep)
+	req.Flag("workers", "").Default("3").IntVar(&line.workers)
+	req.Flag("senders", "").UnNegatableBoolVar(&line.senders)
+	// These change only what the whole program prints.
+	req.Flag("display", "").Enum("ok", "failed", "all", "none")
+	req.Flag("np", "").UnNegatableBool()
+	req.Flag("sort", "").UnNegatableBool()
+	req.Flag("verbose", "").Short('v').UnNegatableBool()
 	discover := app.Command("discover", "")
 	discover.Flag("silent", "").Bool()
 	for _, command := range []*fisk.CmdClause{req, discover} {
@@ -115,19 +128,22 @@ func (line *commandLine) act(ctx context.Context, fw *choria.Framework, nodes []
 		client.Collective(line.nodes.Collective),
 		client.LimitMethod(fw.Config.RPCLimitMethod),
 		client.LimitSize(line.limit),
-		client.Workers(1),
+		client.Workers(line.workers),
 		client.ReplyHandler(keep),
 	}
 	if line.batch > 0 {
-		options = append(options, client.InBatches(line.batch, 1))
+		options = append(options, client.InBatches(line.batch, line.batchSleep))
+	}
+	if line.limitSeed > 0 {
+		options = append(options, client.LimitSeed(line.limitSeed))
 	}
 	sent, err := rpc.Do(ctx, line.action, line.inputs, options...)
 	if err != nil {
 		return err
 	}
 	results.Stats = sent.Stats()
-	if line.json {
+	if line.json && !line.senders {
 		return results.RenderJSON(os.Stdout, &ddl.Action{Name: line.action})
 	}
-	return results.RenderNames(os.Stdout, false, true)
+	return results.RenderNames(os.Stdout, line.json, true)
 }

@@ -25,17 +25,28 @@ import (
 // The actions of the agents that stand in for Choria's, which need Ruby.
 var standIns = map[string][]string{"package": {"status"}, "puppet": {"disable", "enable"}}
 
+// The time that a slow node takes. It is longer than a discovery, and shorter than an agent's timeout.
+const slowness = 6 * time.Second
+
 func metadata(agent string) *agents.Metadata {
 	return &agents.Metadata{Name: agent, Version: "1.0.0", Timeout: 20}
 }
 
 // Adds the agents to a node. Each action answers with the caller that the node has seen, and
-// prints its input "mark", if there is one.
+// prints the time and its input "message", if there is one. A message that ends with "slow-NAME"
+// or "fail-NAME" delays or fails the action on the node with that short name.
 func registerStandIns(ctx context.Context, fw *choria.Framework, node *server.Instance) error {
 	answer := func(_ context.Context, request *mcorpc.Request, reply *mcorpc.Reply, _ *mcorpc.Agent, _ inter.ConnectorInfo) {
-		var inputs struct{ Mark string }
-		if json.Unmarshal(request.Data, &inputs) == nil && inputs.Mark != "" {
-			fmt.Println("acted on", inputs.Mark)
+		var inputs struct{ Message string }
+		if json.Unmarshal(request.Data, &inputs) == nil && inputs.Message != "" {
+			fmt.Println(time.Now().UnixMicro(), "acted on", inputs.Message)
+		}
+		name, _, _ := strings.Cut(fw.Config.Identity, ".")
+		if strings.HasSuffix(inputs.Message, "slow-"+name) {
+			time.Sleep(slowness)
+		}
+		if strings.HasSuffix(inputs.Message, "fail-"+name) {
+			reply.Statuscode, reply.Statusmsg = mcorpc.Aborted, "already disabled"
 		}
 		reply.Data = map[string]string{"caller": request.CallerID}
 	}

@@ -3,7 +3,9 @@
 
 mod federation;
 mod link;
+mod parity;
 mod reach;
+mod site;
 mod walk;
 
 use std::{

@@ -1,33 +1,20 @@
 //! The link named `choria`, in front of Choria's client code. Choria's servers record who acts.
 
-use std::{cell::Cell, env, fs, os::unix::fs::symlink, path::Path, process::Stdio};
+use std::fs;
 
-use antiphon_lab::{names::USER, process::Process, wait};
-use antiphon_tests::{Fabric, program};
 use futures_util::future::join_all;
-use serde_json::json;
-use tokio::{process::Command, time::timeout};
 
-use super::{PATIENCE, arguments};
-use crate::real::reach::user::{Ended, User};
-
-/// The nodes: short name, region, class, and release. Choria's `--nodes` refuses the underscore.
-const NODES: [[&str; 4]; 4] = [
-    ["a", "eu", "web", "8"],
-    ["b", "eu", "db", "10"],
-    ["c", "us", "web", "9"],
-    ["d_1", "us", "db", "12"],
-];
-const ALL: &str = "a b c d_1";
+use super::site::{ALL, Run, Site};
 
 /// The call of Ruby's `mco`, which closes a pipe on standard input.
 const RUBY: &str = ": | choria discover -j --silent --config .choriarc -T mcollective";
 
 /// Scripts, and the nodes that act. `act` is `choria req puppet disable`.
-const CASES: [(&str, &str); 30] = [
+const CASES: [(&str, &str); 31] = [
     ("act", ALL),
     ("act -F dc=us", "c d_1"),
-    // Antiphon's own commands correct or refuse these three.
+    // Antiphon's own commands correct or refuse these four.
+    ("act -F 'dc!=u*'", ALL),
     ("act -F 'dc!=/us/'", "c d_1"),
     ("act -F 'release<9'", "a b d_1"),
     ("act -C '' -F dc=eu", "a b"),
@@ -58,86 +45,9 @@ const CASES: [(&str, &str); 30] = [
     ("{ /bin/cat .choriarc; echo 'color = auto'; } > auto; act --config auto -C db", "b d_1"),
 ];
 
-struct Site {
-    nodes: Vec<Process>,
-    user: User,
-    runs: Cell<u32>,
-    fabric: Fabric,
-}
-
-#[derive(Debug)]
-struct Run {
-    ended: Ended,
-    /// A short name for each time that a node has acted.
-    acted: String,
-}
-
-fn start_node(
-    choria: &Path,
-    fabric: &Fabric,
-    [name, region, class, release]: [&str; 4],
-) -> Process {
-    let identity = format!("{name}.{region}.example.net");
-    let arguments = arguments(fabric, region, &identity, ["server", "run"]);
-    let facts = fabric.folder().join(format!("{name}.json"));
-    let classes = facts.with_extension("txt");
-    fs::write(&facts, json!({"dc": region, "release": release}).to_string()).unwrap();
-    fs::write(&classes, class).unwrap();
-    let more = format!("plugin.yaml = {}\nclassesfile = {}\n", facts.display(), classes.display());
-    let config = fs::read_to_string(&arguments[0]).unwrap() + "rpcauthorization = false\n" + &more;
-    fs::write(&arguments[0], config).unwrap();
-    let arguments = arguments.into_iter().map(Into::into).collect();
-    let mut node = Process::new(name, choria, arguments, &facts.with_extension("log"));
-    node.start().unwrap();
-    node
-}
-
 impl Site {
-    async fn up() -> Self {
-        let choria = env::var_os("CHORIA").expect("CHORIA is the path of a program");
-        let choria = Path::new(&choria);
-        let fabric = Fabric::up(|options| {
-            options.regions = 2;
-            options.nodes = 0;
-        })
-        .await;
-        let nodes = NODES.map(|node| start_node(choria, &fabric, node)).into();
-        let user = User::of(&fabric);
-        for (directory, target) in [("link", program().as_path()), ("real", choria)] {
-            fs::create_dir(user.home().join(directory)).unwrap();
-            symlink(target, user.home().join(directory).join("choria")).unwrap();
-        }
-        let site = Self { nodes, user, runs: Cell::new(0), fabric };
-        let is_ready = async || (site.alone("act").await.acted == ALL).then_some(());
-        assert!(wait::until(PATIENCE, is_ready).await.is_some(), "{:#?}", site.alone("act").await);
-        site
-    }
-
-    async fn alone(&self, script: &str) -> Run {
-        self.run("real", script).await
-    }
-
     async fn linked(&self, script: &str) -> Run {
         self.run("link:real", script).await
-    }
-
-    async fn run(&self, path: &str, script: &str) -> Run {
-        let mark = self.runs.replace(self.runs.get() + 1);
-        let script = format!("act() {{ choria req puppet disable mark={mark} \"$@\"; }}; {script}");
-        let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", &script]).current_dir(self.user.home()).stdin(Stdio::null()).env_clear();
-        shell.env("PATH", path).env("HOME", self.user.home()).env("MCOLLECTIVE_CERTNAME", USER);
-        let output = timeout(PATIENCE, shell.kill_on_drop(true).output()).await;
-        let output = output.expect(&script).unwrap();
-        let record = format!("acted on {mark}\n");
-        let mut acted = Vec::new();
-        for (node, [name, ..]) in self.nodes.iter().zip(NODES) {
-            acted.extend(fs::read_to_string(node.log()).unwrap().matches(&record).map(|_| name));
-        }
-        let text = |bytes| String::from_utf8(bytes).unwrap();
-        let code = output.status.code();
-        let ended = Ended { code, out: text(output.stdout), err: text(output.stderr) };
-        Run { ended, acted: acted.join(" ") }
     }
 
     /// Checks that the link changes neither nodes, exit code nor output, and returns the output.
@@ -233,7 +143,7 @@ async fn link_notices_what_a_script_behind_it_adds() {
 
     let filtering = r#"exec real/choria "$1" -C web "${@:2}""#;
     for script in ["act", RUBY] {
-        let Run { ended, acted } = behind(filtering, script).await;
+        let Run { ended, acted, .. } = behind(filtering, script).await;
         assert_eq!((ended.code, acted.as_str()), (Some(1), ""), "{ended:#?}");
         assert!(ended.err.contains("\nantiphon: ./site/choria looks for other"), "{ended:#?}");
     }

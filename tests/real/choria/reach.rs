@@ -4,6 +4,7 @@ use std::{env, fs, path::Path};
 
 use antiphon_lab::{
     pki::{Profile, Tokens},
+    ports,
     process::Process,
 };
 use antiphon_tests::Fabric;
@@ -12,42 +13,58 @@ use crate::real::reach::{assert_dead_gateway_is_noticed, user::User};
 
 const BROKER: &str = "broker.example.net";
 
-/// Starts Choria's broker in each region, with this security provider and more settings.
-fn replace_brokers(fabric: &mut Fabric, provider: &str, settings: &str) -> [Process; 2] {
+/// Starts Choria's broker in the place of each server of both regions, with this security provider and more
+/// settings.
+pub(super) fn replace_brokers(fabric: &mut Fabric, provider: &str, settings: &str) -> Vec<Process> {
     let choria = env::var_os("CHORIA").expect("CHORIA is the path of a program");
     fabric.lab.pki().issue(&[Profile::broker(BROKER)], &|_| {}).unwrap();
     let files = fabric.lab.pki().files(BROKER);
-    ["eu", "us"].map(|region| {
-        let config = fabric.folder().join(format!("broker-{region}.conf"));
-        let server = &mut fabric.lab.region_mut(region).unwrap().broker_mut().servers_mut()[0];
-        server.process_mut().kill();
-        let content = format!(
-            "identity = {BROKER}\n\
-             collectives = mcollective, choria\n\
-             plugin.choria.use_srv = false\n\
-             plugin.choria.broker_network = true\n\
-             plugin.choria.network.listen_address = 127.0.0.1\n\
-             plugin.choria.network.client_port = {}\n\
-             plugin.choria.stats_address = 127.0.0.1\n\
-             plugin.choria.stats_port = {}\n\
-             plugin.security.provider = {provider}\n\
-             plugin.security.{provider}.certificate = {}\n\
-             plugin.security.{provider}.key = {}\n\
-             plugin.security.{provider}.ca = {}\n\
-             {settings}",
-            server.port(),
-            server.monitor().rsplit(':').next().unwrap(),
-            files.certificate.display(),
-            files.key.display(),
-            files.ca.display(),
-        );
-        fs::write(&config, content).unwrap();
-        let arguments = vec![config.clone().into(), "broker".into(), "run".into()];
-        let mut broker =
-            Process::new(region, Path::new(&choria), arguments, &config.with_extension("log"));
-        broker.start().unwrap();
-        broker
-    })
+    let folder = fabric.folder().to_owned();
+    let mut brokers = Vec::new();
+    for region in ["eu", "us"] {
+        let servers = fabric.lab.region_mut(region).unwrap().broker_mut().servers_mut();
+        let routes: Vec<_> = servers.iter().map(|_| ports::free().unwrap()).collect();
+        let peers: Vec<_> = routes.iter().map(|port| format!("nats://localhost:{port}")).collect();
+        for (server, route) in servers.iter_mut().zip(routes) {
+            server.process_mut().kill();
+            let mut content = format!(
+                "identity = {BROKER}\n\
+                 collectives = mcollective, choria\n\
+                 plugin.choria.use_srv = false\n\
+                 plugin.choria.broker_network = true\n\
+                 plugin.choria.network.listen_address = 127.0.0.1\n\
+                 plugin.choria.network.client_port = {}\n\
+                 plugin.choria.stats_address = 127.0.0.1\n\
+                 plugin.choria.stats_port = {}\n\
+                 plugin.security.provider = {provider}\n\
+                 plugin.security.{provider}.certificate = {}\n\
+                 plugin.security.{provider}.key = {}\n\
+                 plugin.security.{provider}.ca = {}\n\
+                 {settings}",
+                server.port(),
+                server.monitor().rsplit(':').next().unwrap(),
+                files.certificate.display(),
+                files.key.display(),
+                files.ca.display(),
+            );
+            if peers.len() > 1 {
+                content = format!(
+                    "{content}identity = {route}.{BROKER}\n\
+                     plugin.choria.network.peer_port = {route}\n\
+                     plugin.choria.network.peers = {}\n",
+                    peers.join(",")
+                );
+            }
+            let config = folder.join(format!("broker-{region}-{route}.conf"));
+            fs::write(&config, content).unwrap();
+            let arguments = vec![config.clone().into(), "broker".into(), "run".into()];
+            let log = config.with_extension("log");
+            let mut broker = Process::new(region, Path::new(&choria), arguments, &log);
+            broker.start().unwrap();
+            brokers.push(broker);
+        }
+    }
+    brokers
 }
 
 fn token_settings(token: &Path, seed: &Path) -> String {
