@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from last_answer import Fabric, Setup, running
+from last_answer import Fabric, Request, Setup, running
 from lines.choria import compact
 from lines.namespace import missing_requirement
 from lines.site import Failure, Programs
@@ -31,13 +31,13 @@ class Cost:
     megabytes: float
 
 
-def usual_reply(node: str, agent: str) -> str:
+def usual_reply(request: Request) -> str:
     """Returns the reply of a fleet in which one region is behind, one node fails, and Puppet has two locks."""
-    host, region = node.split(".")[:2]
+    host, region = request.node.split(".")[:2]
     number = int(host.removeprefix("web"))
     if (region, number) == ("s1", 9):
         return compact({"action": "status", "statuscode": 1, "statusmsg": "rpmdb open failed", "data": {}})
-    if agent == "package":
+    if request.agent == "package":
         version = "3.0.7-27.el9" if number % 5 == 0 else "3.0.15-1~deb12u1"
         if region == "s2" and number % 5 > 1:
             version = "3.0.11-1~deb12u2"
@@ -52,9 +52,9 @@ def usual_reply(node: str, agent: str) -> str:
     return success({**state, **times, "applying": False, "idling": False, "daemon_present": False})
 
 
-def own_reply(node: str, _: str) -> str:
+def own_reply(request: Request) -> str:
     """Returns a reply that no other node has."""
-    return success(package(f"1.0-{node.removesuffix('.example.net')}"))
+    return success(package(f"1.0-{request.node.removesuffix('.example.net')}"))
 
 
 def package(version: str) -> dict[str, object]:
@@ -71,7 +71,7 @@ def setup(nodes: int) -> Setup:
     return Setup(f"{nodes} nodes", nodes=by_region, shared=min(500, nodes // 30), agents=("package", "puppet"))
 
 
-def set_replies(fabric: Fabric, reply: Callable[[str, str], str]) -> None:
+def set_replies(fabric: Fabric, reply: Callable[[Request], str]) -> None:
     for nodes in fabric.nodes:
         nodes.reply = reply
 

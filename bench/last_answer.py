@@ -5,6 +5,7 @@ Each program has a fabric of its own, and their commands run in turn."""
 import asyncio
 import base64
 import contextlib
+import functools
 import json
 import statistics
 import subprocess
@@ -64,14 +65,31 @@ SETUPS = [
 ]
 
 
+@dataclass(frozen=True)
+class Request:
+    node: str
+    agent: str
+    # The action and its inputs, as JSON.
+    message: str
+
+
+@functools.lru_cache(maxsize=1024)
+def read_request(data: str) -> tuple[Call, str]:
+    """Returns the call and the message of a request. Many nodes get the same one."""
+    request = json.loads(json.loads(base64.b64decode(data))["message"])
+    return Call(request["envelope"]["agent"], {}, identifier=request["envelope"]["requestid"]), request["message"]
+
+
 class Nodes:
     """Nodes that share a connection. They match every filter, and answer every action like a ping."""
 
     def __init__(self, names: list[str], agents: tuple[str, ...]) -> None:
         self.names, self.agents = names, agents
         self.is_silent = False
-        # Returns a node's own reply to an agent, instead of the one to a ping.
-        self.reply: Callable[[str, str], str] | None = None
+        # Returns a node's own reply to a request, instead of the one to a ping.
+        self.reply: Callable[[Request], str] | None = None
+        # The seconds that an action takes.
+        self.delay = 0.0
 
     async def serve(self, port: int) -> None:
         agents = [f"mcollective.broadcast.agent.{agent}" for agent in self.agents]
@@ -79,17 +97,22 @@ class Nodes:
         nats = Nats(await connect(port), BROADCAST, *subjects)
         try:
             async for subject, payload in nats.messages():
-                if not self.is_silent:
+                if self.is_silent:
+                    continue
+                if self.delay and subject != BROADCAST:
+                    asyncio.get_running_loop().call_later(self.delay, self.answer, nats, subject, json.loads(payload))
+                else:
                     self.answer(nats, subject, json.loads(payload))
         finally:
             nats.writer.close()
 
     def answer(self, nats: Nats, subject: str, outer: dict[str, dict[str, object]]) -> None:
-        envelope = json.loads(json.loads(base64.b64decode(str(outer["data"])))["message"])["envelope"]
-        call = Call(envelope["agent"], {}, identifier=envelope["requestid"])
+        call, message = read_request(str(outer["data"]))
         names = self.names if subject == BROADCAST else [subject.removeprefix("mcollective.node.")]
         # A discovery reads only the headers, so one body is enough.
-        body = "pong" if subject == BROADCAST else self.reply(names[0], call.agent) if self.reply else PONG
+        body = "pong" if subject == BROADCAST else PONG
+        if self.reply and subject != BROADCAST:
+            body = self.reply(Request(names[0], call.agent, message))
         start = transport_start(call.secure_reply(names[0], body))
         for name in names:
             end = transport_end({"mc_sender": name, **echoed(outer["headers"])})
@@ -220,12 +243,12 @@ async def running(programs: Programs, setup: Setup, first: int) -> AsyncIterator
             fabric.stop()
 
 
-def ask_with_choria(choria: Path, fabric: Fabric) -> Awaitable[Ended]:
-    """Runs the request with Choria's client, which prints a line for each answer."""
+def ask_with_choria(choria: Path, fabric: Fabric, port: int, line: str) -> Awaitable[Ended]:
+    """Runs a command with Choria's client, on the broker at this port, which has the fabric's certificate."""
     (fabric.folder / "choria.conf").write_text(f"""collectives = mcollective
 loglevel = fatal
 plugin.choria.use_srv = false
-plugin.choria.middleware_hosts = nats://127.0.0.1:{BROKERS + fabric.first}
+plugin.choria.middleware_hosts = nats://127.0.0.1:{port}
 plugin.security.provider = file
 plugin.security.file.certificate = choria.pem
 plugin.security.file.key = key.pem
@@ -235,8 +258,10 @@ plugin.security.file.ca = ca.pem
 
     def run() -> Ended:
         began = time.monotonic()
-        line = [str(choria), "choria.conf", "req", "rpcutil", "ping"]
-        done = subprocess.run(line, cwd=fabric.folder, env=environment, capture_output=True, text=True)
+        words = [str(choria), *line.split(), "--config", "choria.conf"]
+        done = subprocess.run(
+            words, cwd=fabric.folder, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True
+        )
         return Ended(done.returncode, done.stdout + done.stderr, time.monotonic() - began)
 
     return asyncio.to_thread(run)
@@ -260,9 +285,9 @@ async def measure_row(setup: Setup, programs: list[Programs], choria: Path | Non
         for _ in range(rounds):
             for seconds, (fabric, user) in zip(times, fabrics, strict=True):
                 seconds.append(await seconds_of(user.start(f"req rpcutil ping --senders {setup.options}"), fabric))
-            # The stand-in for Choria's command has no options.
             if choria and not setup.options:
-                of_choria.append(await seconds_of(ask_with_choria(choria, fabrics[0][0]), fabrics[0][0]))
+                fabric = fabrics[0][0]
+                of_choria.append(await seconds_of(ask_with_choria(choria, fabric, BROKERS, "req rpcutil ping"), fabric))
     ours, previous = (statistics.median(seconds) for seconds in times)
     theirs = f"{statistics.median(of_choria):.2f}" if of_choria else "-"
     return f"| {setup.title} | {ours:.3f} | {previous:.3f} | {ours / previous:.2f} | {theirs} |"

@@ -1,8 +1,10 @@
 """Measures what it costs to name the nodes that a search has missed. Prints Markdown tables.
 
-names  searches a large region while a hundredth of its nodes answers, is silent, or is not connected
-sites  counts the bytes that a search costs the broker of a hub
-end    compares the time of a command with that of the previous release, and of Choria's client
+names    searches a large region while a hundredth of its nodes answers, is silent, or is not connected
+sites    counts the bytes that a search costs the broker of a hub
+end      compares the time of a command with that of the previous release, and of Choria's client
+changes  compares the time of a change on remote nodes with that of a query, and of Choria's client
+logs     compares the time and memory of `last_run_summary --group` with those of the previous release
 
 Needs root, ip and openssl. Run it with `make bench-missed`."""
 
@@ -16,15 +18,17 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
+from changes import measure_changes
 from fleet import BROKERS, MONITORS, Layout, connect
 from last_answer import measure_end
 from lines.choria import BROADCAST, Call, Nats, echoed, transport_end, transport_start
 from lines.namespace import missing_requirement
 from lines.site import Failure, Programs
+from logs import measure_logs
 from reach import Ended, User
 from sites import SITE, SPOKES, isolate, running
 
-PARTS = ["names", "sites", "end"]
+PARTS = ["names", "sites", "end", "changes", "logs"]
 # The number of connections among which the nodes are divided. Those of one become absent.
 GROUPS = 100
 # The searches after a change within which the region's list must have followed it.
@@ -126,17 +130,18 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--antiphon", type=Path, required=True, help="the program to measure")
     parser.add_argument("--nats-server", type=Path, required=True, help="the broker's program")
-    parser.add_argument("--previous", type=Path, help="the program of the previous release, for end")
-    parser.add_argument("--choria", type=Path, help="the program from tests/choria, for end")
+    parser.add_argument("--previous", type=Path, help="the program of the previous release, for end and logs")
+    parser.add_argument("--choria", type=Path, help="the program from tests/choria, for end and changes")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, metavar="PART", help=", ".join(PARTS))
-    parser.add_argument("--row", default="", metavar="TEXT", help="only the rows of end whose titles contain this")
+    parser.add_argument("--row", default="", metavar="TEXT", help="only the rows of end and changes with this text")
     parser.add_argument("--nodes", type=int, default=50_000, help="the nodes of names")
     parser.add_argument("--timeout", type=int, default=5, help="the seconds in which they must have answered")
     parser.add_argument("--sites", type=int, default=50, help="the sites of the hub")
     parser.add_argument("--rounds", type=int, default=5, help="the searches for each median")
     arguments = parser.parse_args()
-    if "end" in arguments.only and not arguments.previous:
-        parser.error("the part end needs --previous")
+    if {"end", "logs"} & {*arguments.only} and not arguments.previous:
+        parser.error("the parts end and logs need --previous")
+    choria = arguments.choria and arguments.choria.resolve()
     programs = Programs(arguments.antiphon.resolve(), arguments.nats_server.resolve())
     if reason := missing_requirement():
         sys.exit(f"cannot build the networks: {reason}")
@@ -147,8 +152,11 @@ def main() -> None:
         if "sites" in arguments.only:
             asyncio.run(measure_sites(programs, arguments))
         if "end" in arguments.only:
-            choria = arguments.choria and arguments.choria.resolve()
             asyncio.run(measure_end(programs, arguments.previous.resolve(), choria, arguments.rounds, arguments.row))
+        if "changes" in arguments.only:
+            asyncio.run(measure_changes(programs, choria, arguments.rounds, arguments.row))
+        if "logs" in arguments.only:
+            asyncio.run(measure_logs(programs, arguments.previous.resolve(), arguments.rounds))
     except Failure as failure:
         sys.exit(str(failure))
 
