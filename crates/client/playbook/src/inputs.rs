@@ -88,6 +88,8 @@ impl Playbook {
                     input.default.clone().ok_or_else(|| format!("is missing: add {name}=VALUE"))
                 }
             };
+            let value = value
+                .and_then(|value| self.check_stays_literal(name, input, &value).map(|()| value));
             match value {
                 Ok(value) => drop(bound.insert(name.clone(), value)),
                 Err(error) => wrong.push(format!("input {name:?} {error}")),

@@ -14,6 +14,7 @@ mod count;
 mod fleet;
 mod inputs;
 pub mod journal;
+mod literal_inputs;
 mod mask;
 mod natural;
 mod playbook;
@@ -26,6 +27,7 @@ mod run;
 mod script;
 mod simulate;
 mod template;
+mod url;
 mod waves;
 mod yaml;
 
@@ -49,4 +51,5 @@ pub use run::{
 };
 pub use simulate::{ANSWER, Reach, Simulated, Trial, Trouble};
 pub use template::{BATCH_NODES, BATCH_STARTED, Values, as_text};
+pub use url::url_forms;
 pub use waves::{Group, Wave, check_regions_have_waves, place, remaining_waves, waves};

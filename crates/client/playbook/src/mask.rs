@@ -4,7 +4,7 @@ use std::{cmp::Reverse, fmt};
 
 use serde_json::{Map, Value};
 
-use crate::Playbook;
+use crate::{Playbook, url_forms};
 
 /// The text that is shown instead of a secret.
 pub const MASK: &str = "********";
@@ -112,8 +112,8 @@ fn add_parts(secret: &Value, forms: &mut Vec<String>) {
     }
 }
 
-/// Adds the forms of a text: as it is, on one line, quoted, and in JSON that may itself be a text in
-/// JSON. Programs may also print a single line of it.
+/// Adds the forms of a text: as it is, on one line, quoted, in a URL, and in JSON that may itself be a text
+/// in JSON. Programs may also print a single line of it.
 fn add_forms(text: &str, forms: &mut Vec<String>) {
     let lines = text.lines().map(str::trim).filter(|line| line.chars().count() >= LONG);
     for part in [text, text.trim()].into_iter().chain(lines) {
@@ -122,6 +122,7 @@ fn add_forms(text: &str, forms: &mut Vec<String>) {
         forms.push(json);
         forms.push(unquoted(&format!("{part:?}")));
         forms.push(part.split_whitespace().collect::<Vec<_>>().join(" "));
+        forms.extend(url_forms(part));
         forms.push(part.to_owned());
     }
 }

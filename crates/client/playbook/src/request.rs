@@ -11,12 +11,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::{
-    ActionRules, Mask,
+    ActionRules, Mask, Rules,
     action_rules::ORDINARY,
     template::{
         Values, as_text, expand_argument, expand_script, expand_text, expand_value, uses,
         value_uses,
     },
+    url::expand_url,
 };
 
 /// A request to nodes, or an operation on this host.
@@ -133,6 +134,18 @@ impl Request {
             inputs.extend(
                 scripts.map(|(name, script)| (name.clone(), expand_script(script, values))),
             );
+        }
+        expanded
+    }
+
+    /// Does the same as [`Self::expand`], and encodes the values in a URL if the rules ask for that.
+    pub(crate) fn expand_to_send(&self, values: &Values, rules: Rules) -> Self {
+        let mut expanded = self.expand(values);
+        if let (Self::Webhook { url: written, .. }, Self::Webhook { url, .. }) =
+            (self, &mut expanded)
+            && rules.keeps_inputs_literal()
+        {
+            *url = expand_url(written, values);
         }
         expanded
     }

@@ -15,6 +15,10 @@ pub struct Rules {
     /// runs of a job that 0.10.0 or an earlier release has created.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub follows_only_if_written: bool,
+    /// True for the new runs of a job that 0.11.0 or an earlier release has created. Their inputs are neither
+    /// checked for scripts nor encoded for URLs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub trusts_inputs: bool,
 }
 
 /// The releases that have changed the rules, from the oldest to the latest.
@@ -34,7 +38,21 @@ pub enum Revision {
 impl Rules {
     /// Returns the rules of a run that has not recorded any.
     pub fn unrecorded() -> Self {
-        Self { revision: Revision::V0_10, follows_only_if_written: true }
+        Self { revision: Revision::V0_10, follows_only_if_written: true, trusts_inputs: false }
+    }
+
+    /// Returns the rules for a new run of a job that began with this revision.
+    pub fn continuing(job: Revision) -> Self {
+        Self {
+            follows_only_if_written: job < Revision::V0_11,
+            trusts_inputs: job < Revision::V0_12,
+            ..Self::default()
+        }
+    }
+
+    /// Returns true if inputs must not become code, or a part of a URL's syntax.
+    pub(crate) fn keeps_inputs_literal(self) -> bool {
+        self.revision >= Revision::V0_12 && !self.trusts_inputs
     }
 
     pub(crate) fn is_unrecorded(&self) -> bool {
@@ -44,6 +62,6 @@ impl Rules {
 
 impl Default for Rules {
     fn default() -> Self {
-        Self { revision: Revision::V0_12, follows_only_if_written: false }
+        Self { revision: Revision::V0_12, follows_only_if_written: false, trusts_inputs: false }
     }
 }

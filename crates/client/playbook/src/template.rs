@@ -20,7 +20,8 @@ pub(crate) const FAILED: &str = "failed";
 /// The placeholder for the first error of the run.
 pub(crate) const ERROR: &str = "error";
 
-enum Piece<'a> {
+/// A part of a text: literal characters, or the name of a placeholder.
+pub(crate) enum Piece<'a> {
     Text(&'a str),
     Name(&'a str),
 }
@@ -45,6 +46,11 @@ fn pieces(text: &str) -> Result<Vec<Piece<'_>>, String> {
     }
     pieces.push(Piece::Text(rest));
     Ok(pieces)
+}
+
+/// Splits a text that the parser has accepted.
+pub(crate) fn valid_pieces(text: &str) -> Vec<Piece<'_>> {
+    pieces(text).unwrap_or_default()
 }
 
 /// Checks the placeholders of a text that may also become a list, or several arguments.
@@ -80,7 +86,12 @@ pub(crate) fn check_script(text: &str, known: &BTreeSet<String>) -> Result<(), S
 
 /// Returns true if a text is `${batch.nodes}`, and nothing else.
 pub(crate) fn is_batch_nodes(text: &str) -> bool {
-    only_name(&pieces(text).unwrap_or_default()) == Some(BATCH_NODES)
+    is_only(text, BATCH_NODES)
+}
+
+/// Returns true if a text is the placeholder with this name, and nothing else.
+pub(crate) fn is_only(text: &str, name: &str) -> bool {
+    only_name(&valid_pieces(text)) == Some(name)
 }
 
 /// Returns the name of the placeholder, if a text consists of only one.
@@ -158,9 +169,7 @@ pub(crate) fn other_syntax(
 
 /// Returns the names of the placeholders in a text.
 pub(crate) fn names(text: &str) -> impl Iterator<Item = &str> {
-    // The parser has already rejected invalid texts.
-    let pieces = pieces(text).unwrap_or_default();
-    pieces.into_iter().filter_map(|piece| match piece {
+    valid_pieces(text).into_iter().filter_map(|piece| match piece {
         Piece::Name(name) => Some(name),
         Piece::Text(_) => None,
     })

@@ -33,8 +33,8 @@ impl Run {
             }
         }
         self.set_batch_values(&taken.batch);
-        let (plain, masked) =
-            (request.expand(&self.values), request.expand(&self.shown).masked(&self.mask));
+        let plain = request.expand_to_send(&self.values, self.setup.rules);
+        let masked = request.expand_to_send(&self.shown, self.setup.rules).masked(&self.mask);
         let timeout = self.timeout(&taken.step, &plain);
         let asking = Asking::new(
             Asked {

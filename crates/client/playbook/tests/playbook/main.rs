@@ -7,6 +7,7 @@ mod batch;
 mod canary;
 mod crash;
 mod examples;
+mod literal_inputs;
 mod machine;
 mod mistakes;
 mod racks;

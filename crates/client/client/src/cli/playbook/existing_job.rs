@@ -28,8 +28,7 @@ impl ExistingJob {
     /// Reads a playbook for a further run of the job. That run must send the same requests as the first one.
     pub(super) fn read(&self, path: &Path) -> Result<(String, Playbook), PlaybookError> {
         let text = read_text(path)?;
-        let follows_only_if_written = self.revision < Revision::V0_11;
-        match Playbook::parse_by(&text, Rules { follows_only_if_written, ..Rules::default() }) {
+        match Playbook::parse_by(&text, Rules::continuing(self.revision)) {
             Ok(playbook) => Ok((text, playbook)),
             Err(problems) => Err(wrong(path, problems.0).with_advice(self.advice_if_unsafe(&text))),
         }

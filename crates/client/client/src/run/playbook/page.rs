@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use antiphon_playbook::{HERE, Name, Purpose};
+use antiphon_playbook::{HERE, Name, Purpose, url_forms};
 use maud::{DOCTYPE, Html, html};
 use regex::Regex;
 use serde_json::Value;
@@ -208,7 +208,9 @@ fn without_output_of_error(text: &str, report: &Report) -> String {
         let json = Value::from(text).to_string();
         json.get(1..json.len() - 1).unwrap_or_default().to_owned()
     };
-    text.replace(error, &shown).replace(&escaped(error), &escaped(&shown))
+    let text = text.replace(error, &shown).replace(&escaped(error), &escaped(&shown));
+    let in_urls = url_forms(error).into_iter().zip(url_forms(&shown));
+    in_urls.fold(text, |text, (error, shown)| text.replace(&error, &shown))
 }
 
 /// Returns the data of an answer without what a command has printed, and without the titles of resources.

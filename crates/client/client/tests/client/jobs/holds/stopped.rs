@@ -319,11 +319,16 @@ async fn page_and_terminal_name_no_node_as_midway_that_keeps_no_change() {
 async fn error_carries_no_standard_output_into_the_page() {
     let (site, _us) = site_with_shells(&["a"]).await;
     machines::with("a", |machine| machine.is_broken = true);
-    let hook = r#"on_failure: [{name: tell, command: [echo, "${error} (1)"]}"#;
+    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let hook = format!(
+        r#"on_failure: [{{name: tell, command: [echo, "${{error}} (1)"]}}]
+always: [{{name: chat, webhook: "http://{closed}/?why=${{error}}"}}"#
+    );
 
     let ended = site.run(&site.playbook("{}", &format!("{{{LOOK}}}]\n{hook}")), &[]).await;
 
     let page = site.page().await;
     assert!(ended.out.contains("s3cret") && !page.contains("s3cret"), "{page}");
     assert!(page.contains("here: echo look failed on a: stdout is not shown here"), "{page}");
+    assert!(page.contains("?why=look%20failed%20on%20a%3A%20stdout%20is%20not%20shown"), "{page}");
 }
