@@ -35,6 +35,7 @@
 
 mod amend;
 mod brakes;
+mod debts;
 mod error;
 mod file;
 mod folder;
@@ -85,7 +86,7 @@ pub(crate) use record::NeededList;
 use record::{Label, NODES_MAX, Names, Record};
 pub(crate) use remark::Remark;
 use results::Unsaved;
-pub(crate) use results::{Acting, NodeResult};
+pub(crate) use results::{Acting, NodeResult, RunEnd};
 pub(crate) use scope::{Coverage, Gap, Scope};
 pub(crate) use selection::{FabricMarks, Selection};
 pub(crate) use starts::{Acceptance, AcceptedRun, Start};

@@ -219,6 +219,13 @@ impl FollowedKind {
     }
 }
 
+/// Returns true for a refusal of any action that ends like "Already disabled" or "is already running". Such a node
+/// may still fail its step, but the step has not changed it.
+pub fn is_already_so_refusal(status: u8, message: &str) -> bool {
+    let word = message.split_whitespace().nth_back(1);
+    status != 0 && word.is_some_and(|word| word.eq_ignore_ascii_case("already"))
+}
+
 /// Returns the time after which the agent ends a shell command, if the inputs have one.
 pub fn timeout_input(inputs: &Data) -> Option<Duration> {
     let seconds = inputs.get("timeout")?.as_f64().filter(|seconds| *seconds > 0.0)?;

@@ -5,12 +5,14 @@
 //! - [`Fleet`]: the nodes of a run and their regions. [`waves`] divides them for a [`Rollout`].
 //! - [`Run`]: the state machine, `handle(event, now) -> actions`. It has no clock, no sockets and no
 //!   randomness, so the events of a [`journal`] lead to the same state again.
+//! - [`Debts`]: the checks and steps that a run which ends early leaves to the next run of its job.
 //! - [`Trial`]: the same state machine with simulated nodes and their faults, [`Trouble`].
 //! - [`ActionRules`]: the table that decides when a node has succeeded. The client reads it too.
 
 mod action_rules;
 mod condition;
 mod count;
+mod debts;
 mod fleet;
 mod inputs;
 pub mod journal;
@@ -31,9 +33,10 @@ mod url;
 mod waves;
 mod yaml;
 
-pub use action_rules::{ActionRules, FollowedKind, timeout_input};
+pub use action_rules::{ActionRules, FollowedKind, is_already_so_refusal, timeout_input};
 pub use condition::{Condition, Operator};
 pub use count::Count;
+pub use debts::{Debts, FinalSteps, OwedWave};
 pub use fleet::{Fleet, Name};
 pub use inputs::{Input, InputKind, Origin};
 pub use mask::{MASK, Mask};

@@ -10,7 +10,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition, Count, Input, Name, Problem, Problems, Request, Rules, natural, read,
+    Condition, Count, Input, Name, Problem, Problems, Request, Rules, changes_nothing, natural,
+    read,
     template::{BATCH_NODES, Values, expand_text, uses},
 };
 
@@ -228,8 +229,14 @@ pub enum Confirm {
 impl Playbook {
     /// Returns true if the playbook contains a rollout.
     pub fn has_rollout(&self) -> bool {
-        let steps = self.all_steps();
-        steps.iter().any(|step| matches!(step.work, Work::Steps { rollout: Some(_), .. }))
+        !self.rollouts().is_empty()
+    }
+
+    /// Returns the steps that have a rollout, in the order of the file.
+    pub(crate) fn rollouts(&self) -> Vec<Arc<Step>> {
+        let mut steps = self.all_steps();
+        steps.retain(|step| step.rollout().is_some());
+        steps
     }
 
     /// Parses a playbook for a new run.
@@ -277,6 +284,25 @@ fn collect(steps: &Steps, all: &mut Vec<Arc<Step>>) {
 }
 
 impl Step {
+    pub(crate) fn rollout(&self) -> Option<&Rollout> {
+        match &self.work {
+            Work::Steps { rollout, .. } => rollout.as_ref(),
+            Work::Request(_) | Work::Wait(_) => None,
+        }
+    }
+
+    /// Returns true unless the step is known to change nothing.
+    pub(crate) fn may_change(&self) -> bool {
+        match &self.work {
+            Work::Request(Request::Action { agent, action, .. }) => {
+                !changes_nothing(agent, action) || self.undo.is_some()
+            }
+            Work::Request(_) => true,
+            Work::Wait(_) => false,
+            Work::Steps { steps, .. } => steps.iter().any(|step| step.may_change()),
+        }
+    }
+
     /// Returns true if the step itself asks nodes, or acts on this host for the nodes of a batch.
     pub fn concerns_nodes(&self) -> bool {
         matches!(&self.work, Work::Request(request) if request.is_for_nodes())

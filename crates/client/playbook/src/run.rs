@@ -14,8 +14,10 @@ mod board;
 mod canary;
 mod effects;
 mod event;
+mod final_steps;
 mod list;
 mod midway;
+mod owed_waves;
 mod progress;
 mod requests;
 mod rolling;
@@ -50,7 +52,7 @@ pub use self::{
     progress::NodeProgress,
     setup::{Secrets, Setup},
 };
-use crate::{AfterCrash, BATCH_STARTED, Mask, Name, Playbook, Request, Step, Values};
+use crate::{AfterCrash, BATCH_STARTED, Debts, Mask, Name, Playbook, Request, Step, Values};
 
 /// A run of a playbook.
 #[derive(Debug)]
@@ -86,10 +88,16 @@ pub struct Run {
     latest_nodes: BTreeSet<Name>,
     /// The nodes whose check has failed.
     unverified: BTreeSet<Name>,
-    /// The nodes whose wave has begun, and whose check has not passed yet.
-    awaiting_check: BTreeSet<Name>,
-    /// The programs and webhooks outside rollouts that a stop has skipped.
-    skipped_local_steps: Vec<String>,
+    /// The nodes that have failed the last change of a rollout only because they had it already.
+    had_change: BTreeSet<Name>,
+    /// The debts of the job. Their waves are kept current, whereas [`Self::debts`] computes their final steps.
+    debts: Debts,
+    /// The steps after the nodes' last one.
+    final_steps: Vec<String>,
+    /// Those of them that have begun, or that follow one which has failed.
+    closed_final_steps: BTreeSet<String>,
+    /// True if a rollout has ended because it lacks the nodes of an earlier wave.
+    lacks_canary: bool,
     /// The nodes that may have executed steps before a crash, with these steps.
     unknown: BTreeMap<Name, Vec<String>>,
     /// True if a rollout has continued without counting a node on which Puppet is disabled.
@@ -141,9 +149,10 @@ impl Run {
         setup.decide(&playbook);
         let values = setup.values(&playbook, Secrets::Plain);
         let shown = setup.values(&playbook, Secrets::Masked);
-        Self {
+        let mut run = Self {
             mask: Mask::new(&playbook, &setup.inputs),
             clock: playbook.all_steps().iter().any(|step| step.uses(BATCH_STARTED)).then_some(0),
+            debts: owed_waves::applicable_debts(&playbook, &setup),
             playbook,
             setup,
             values,
@@ -161,8 +170,10 @@ impl Run {
             outer_steps: Vec::new(),
             latest_nodes: BTreeSet::new(),
             unverified: BTreeSet::new(),
-            awaiting_check: BTreeSet::new(),
-            skipped_local_steps: Vec::new(),
+            had_change: BTreeSet::new(),
+            final_steps: Vec::new(),
+            closed_final_steps: BTreeSet::new(),
+            lacks_canary: false,
             unknown: BTreeMap::new(),
             has_passed_over_disabled_nodes: false,
             skips_unsafe_requests: false,
@@ -174,7 +185,9 @@ impl Run {
             asked_nodes: false,
             heard_nodes: false,
             board: Board::default(),
-        }
+        };
+        run.find_final_steps();
+        run
     }
 
     /// Handles an event, and returns the actions that the driver must execute, in order.
@@ -273,6 +286,22 @@ impl Run {
         &self.missed
     }
 
+    /// Returns the debts that the job would have if the run ended now.
+    pub fn debts(&self) -> Debts {
+        Debts { final_steps: self.owed_final_steps(), ..self.debts.clone() }
+    }
+
+    /// Returns true if the run has taken over debts, and has had the nodes to pay them. Its failure then needs a
+    /// person's decision, even if it has asked no node.
+    pub fn has_worked_on_debts(&self) -> bool {
+        self.setup.debts.has_work() && !self.lacks_canary
+    }
+
+    /// Returns true if the run has no node to change, and so skips all steps that the job does not owe.
+    fn pays_only_debts(&self) -> bool {
+        self.setup.debts.has_work() && self.setup.fleet.sets.values().all(Vec::is_empty)
+    }
+
     /// Returns the progress of each region in the current step.
     pub fn regions(&self) -> &BTreeMap<Name, Region> {
         self.board.regions()
@@ -344,8 +373,11 @@ impl Run {
             _ => return,
         }
         self.active = None;
-        if !go_on && let Some(Frame::Rolling(rolling)) = self.stack.last_mut() {
+        let Some(Frame::Rolling(rolling)) = self.stack.last_mut() else { return };
+        if !go_on {
             rolling.fail("the user chose not to continue".to_owned());
+        } else if let Some(wave) = rolling.previous_wave() {
+            self.debts.waves.retain(|owed| !owed.belongs_to(rolling.number, wave));
         }
     }
 
@@ -410,6 +442,11 @@ impl Run {
                     Some(_) => &self.playbook.on_failure,
                 }
             }
+            // This hook cleans up after the playbook's own steps, which an earlier run has executed.
+            Phase::Hook if self.pays_only_debts() => {
+                self.phase = Phase::Always;
+                return;
+            }
             Phase::Hook => {
                 self.phase = Phase::Always;
                 &self.playbook.always
@@ -428,8 +465,20 @@ impl Run {
         nodes.iter().filter(|node| !has_left(node)).cloned().collect()
     }
 
+    fn in_region(&self, nodes: &[Name], region: &Name) -> Vec<Name> {
+        nodes.iter().filter(|node| self.setup.fleet.region(node) == Some(region)).cloned().collect()
+    }
+
+    /// Returns the rollout in progress.
+    fn rolling(&self) -> Option<&Rolling> {
+        self.stack.iter().find_map(|frame| match frame {
+            Frame::Rolling(rolling) => Some(rolling),
+            Frame::List(_) => None,
+        })
+    }
+
     fn is_in_rollout(&self) -> bool {
-        self.stack.iter().any(|frame| matches!(frame, Frame::Rolling(_)))
+        self.rolling().is_some()
     }
 
     fn fresh_id(&mut self) -> AskId {

@@ -8,7 +8,7 @@ use std::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Fleet, Grouping, Name, Rollout, Wanted};
+use crate::{Fleet, Grouping, Name, OwedWave, Rollout, Wanted};
 
 /// Regions that are changed together, or a group of nodes in one region.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -117,7 +117,21 @@ pub fn check_regions_have_waves(
 
 /// Returns the waves for the remaining nodes. Regions without remaining nodes are left out.
 pub fn remaining_waves(rollout: &Rollout, fleet: &Fleet, nodes: &[Name]) -> Vec<Wave> {
-    let mut waves = by_wanted(rollout, by_region(fleet, nodes));
+    waves_with_debts(rollout, fleet, nodes, &[])
+}
+
+/// Does the same, but keeps a wave for each debt, even if it has no node to change.
+pub(crate) fn waves_with_debts(
+    rollout: &Rollout,
+    fleet: &Fleet,
+    nodes: &[Name],
+    debts: &[&OwedWave],
+) -> Vec<Wave> {
+    let mut here = by_region(fleet, nodes);
+    for owed in debts {
+        here.entry(owed.region.clone()).or_default();
+    }
+    let mut waves = by_wanted(rollout, here);
     if fleet.is_in_listed_order(nodes) {
         let places: BTreeMap<_, _> = nodes.iter().zip(0_usize..).collect();
         for wave in &mut waves {
@@ -125,7 +139,7 @@ pub fn remaining_waves(rollout: &Rollout, fleet: &Fleet, nodes: &[Name]) -> Vec<
         }
     }
     match &rollout.by {
-        Some(by) => waves.iter().flat_map(|wave| by_group(by, fleet, wave)).collect(),
+        Some(by) => waves.iter().flat_map(|wave| by_group(by, fleet, wave, debts)).collect(),
         None => waves,
     }
 }
@@ -183,12 +197,15 @@ fn wave(names: &[Name], here: &mut BTreeMap<Name, Vec<Name>>) -> Option<Wave> {
 
 /// Divides a wave into one wave for each group of each region, so that two groups are never changed
 /// at the same time. The nodes without the fact are the last of their region.
-fn by_group(by: &Grouping, fleet: &Fleet, wave: &Wave) -> Vec<Wave> {
+fn by_group(by: &Grouping, fleet: &Fleet, wave: &Wave, debts: &[&OwedWave]) -> Vec<Wave> {
     let mut waves = Vec::new();
     for region in &wave.regions {
         let mut groups: BTreeMap<Option<Name>, Vec<Name>> = BTreeMap::new();
         for node in wave.nodes.iter().filter(|node| fleet.region(node) == Some(region)) {
             groups.entry(fleet.fact(&by.fact, node).cloned()).or_default().push(node.clone());
+        }
+        for owed in debts.iter().filter(|owed| owed.region == *region) {
+            groups.entry(owed.group_value().cloned()).or_default();
         }
         let mut groups: Vec<_> = groups.into_iter().collect();
         groups.sort_by(|(value, _), (other, _)| match (value, other) {

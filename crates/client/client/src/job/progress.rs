@@ -8,6 +8,7 @@ mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_playbook::Debts;
 use antiphon_wire::Identity;
 
 pub(crate) use search::Search;
@@ -56,6 +57,7 @@ pub(crate) struct Progress {
     /// The runs of a playbook that have not ended. Each holds some of the silent nodes.
     pub(crate) runs: BTreeSet<String>,
     pub(crate) undos: Undos,
+    pub(crate) debts: Debts,
     pub(crate) finished_ms: Option<u64>,
     /// The numbers that a job has instead of its nodes, if it has expired under 0.6.0 or 0.7.0.
     shrunk: Option<NodeCounts>,
@@ -64,11 +66,11 @@ pub(crate) struct Progress {
 /// The result of a job so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
-    /// Each node has acted or is left out, and no region is left to search.
+    /// Each node has acted or is left out, no region is left to search, and nothing is owed.
     Finished,
-    /// Only nodes that were not asked, and open regions, remain.
+    /// Only nodes that were not asked, open regions and debts remain.
     Waiting,
-    /// A node has failed or may have, or has a step left to undo, or the job is held.
+    /// A node has failed or may have, or has a step left to undo, or the job is held, or a run has not ended.
     Troubled,
 }
 
@@ -156,6 +158,7 @@ impl Progress {
                 let troubled = self.count(|state| state.is_open() && !state.is_waiting());
                 self.undos.on_run_ended(run, troubled > 0 || self.hold.is_some());
             }
+            Record::Debts(debts) => self.debts.clone_from(debts),
             Record::NotUndone(left) => {
                 self.undos.set(left);
                 self.finished_ms = finished_ms.filter(|_| self.is_finished());
@@ -180,6 +183,9 @@ impl Progress {
         }
         if !matches!(state, State::Running | State::Silent) {
             self.starts.remove(node);
+        }
+        if matches!(state, State::Failed | State::Undone | State::LeftOut(_)) {
+            self.debts.remove_node(node.as_str());
         }
         // A failed node becomes missed only by a retry, and left out only by a dismissal or a list.
         if let Some(hold) = &mut self.hold
@@ -221,6 +227,7 @@ impl Progress {
         records.extend(self.hold.clone().map(Record::Held));
         records.extend(self.runs.iter().cloned().map(Record::RunBegun));
         records.extend(self.undos.records());
+        records.extend(Self::default().change_debts(self.debts.clone()));
         records.extend(self.shrunk.map(Record::Shrunk));
         records.extend(self.finished_ms.map(Record::FinishedMs));
         records
@@ -354,9 +361,9 @@ impl Progress {
     pub(crate) fn standing(&self) -> Standing {
         let NodeCounts { failed, silent, running, .. } = self.counts();
         let passed = self.count(|state| state == State::Passed);
-        if failed + silent + running + passed + self.done_but_not_undone() > 0 {
+        if failed + silent + running + passed + self.done_but_not_undone() + self.runs.len() > 0 {
             Standing::Troubled
-        } else if !self.needs_search() {
+        } else if !self.needs_search() && !self.has_debts() {
             Standing::Finished
         } else if self.hold.is_some() {
             Standing::Troubled

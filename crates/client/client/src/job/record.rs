@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use antiphon_playbook::Debts;
 use antiphon_wire::Identity;
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -91,6 +92,9 @@ pub(super) enum Record {
     /// The run of a playbook that holds the nodes of the next record, until it ends.
     RunBegun(String),
     RunEnded(String),
+    /// The debts of a playbook's job. They replace those of earlier records. Before a run, they include all that
+    /// it could leave.
+    Debts(Debts),
     /// The steps that an ended run has left behind. It replaces earlier records for that run.
     NotUndone(NotUndone),
     /// The time at which the job was finished. It counts only as the last record.
@@ -198,6 +202,7 @@ impl Record {
             | Self::RequestsExpireMs(_)
             | Self::RunBegun(_)
             | Self::RunEnded(_)
+            | Self::Debts(_)
             | Self::NotUndone(_)
             | Self::FinishedMs(_)
             | Self::Shrunk(_) => return None,

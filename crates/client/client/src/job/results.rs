@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use antiphon_playbook::Debts;
 use antiphon_wire::{Identity, RequestId};
 
 use super::record::{Hold, Label, Names, Record};
@@ -40,6 +41,16 @@ pub(crate) struct NodeResult {
     /// The reason for a failure, without secrets. Empty if no reason was given.
     pub(crate) message: String,
     pub(crate) remark: Option<Remark>,
+}
+
+/// The facts with which the run of a playbook ends, besides the results of the nodes that it has reserved.
+#[derive(Debug, Default)]
+pub(crate) struct RunEnd {
+    /// The nodes that are to blame, which may be none. `None` unless the run holds its job.
+    pub(crate) to_blame: Option<BTreeSet<Identity>>,
+    /// The nodes that have not passed a check or a final step. They get a result even if they were done.
+    pub(crate) unverified: BTreeSet<Identity>,
+    pub(crate) debts: Debts,
 }
 
 /// The results that are not in the file yet. Limit: the nodes of the job.
@@ -198,11 +209,12 @@ impl Job {
         self.has_unreported_task
     }
 
-    /// Marks all nodes of the command as asked, on behalf of the run of a playbook.
-    pub(crate) fn reserve(&mut self, run: &str) -> Result<(), JobError> {
+    /// Marks all nodes of the command as asked, on behalf of the run of a playbook that may leave these debts.
+    pub(crate) fn reserve(&mut self, run: &str, debts: Debts) -> Result<(), JobError> {
         let nodes = self.current.iter().cloned().collect();
         let mut records = vec![Record::RunBegun(run.to_owned())];
         records.extend(self.progress.change(nodes, State::Silent, is_askable));
+        records.extend(self.progress.change_debts(debts));
         self.store_and_apply_records(records)
     }
 
@@ -211,28 +223,30 @@ impl Job {
         self.definition().is_none() || self.progress.runs.contains(run)
     }
 
-    /// Replaces the reservation of the command's nodes by their results. `failed` is given for a run that
-    /// has failed or was stopped after it had asked nodes, and has the nodes that are to blame.
+    /// Replaces the reservation of the command's nodes by their results.
     pub(crate) fn end_run(
         &mut self,
         run: &str,
-        failed: Option<BTreeSet<Identity>>,
+        RunEnd { to_blame, unverified, debts }: RunEnd,
         result: impl Fn(&Identity) -> NodeResult,
     ) -> Result<(), JobError> {
         let reserved = self.progress.in_state(State::Silent);
-        let reserved: Vec<_> = reserved.filter(|it| self.current.contains(*it)).cloned().collect();
+        let reserved = reserved.filter(|node| self.current.contains(*node));
+        let reopened = unverified.iter().filter(|it| self.progress.state(it) == Some(State::Done));
+        let nodes: Vec<_> = reserved.chain(reopened).cloned().collect();
         let mut results = Unsaved::default();
-        for node in reserved {
+        for node in nodes {
             let NodeResult { state, message, remark } = result(&node);
             results.remarks.extend(remark.map(|remark| (node.clone(), remark)));
             results.messages.extend(self.shorten(&message).map(|text| (node.clone(), text)));
             results.states.insert(node, state);
         }
-        // The hold comes first, so that a crash cannot release the nodes without it.
-        let hold = failed
+        // The hold and the debts come first, so that a crash cannot release the nodes without them.
+        let hold = to_blame
             .filter(|_| self.has_user_chosen_name())
             .map(|failed| Hold { run: run.to_owned(), failed });
         let mut records = Vec::from_iter(hold.map(Record::Held));
+        records.extend(self.progress.change_debts(debts));
         records.extend(results.records());
         records.push(Record::RunEnded(run.to_owned()));
         self.store_and_apply_records(records)

@@ -24,7 +24,8 @@ pub struct JobSummary {
     pub name: String,
     /// The stored file, for --except.
     pub file: String,
-    /// True if each node has acted or is left out, and no region is left to search.
+    /// True if each node has acted or is left out, no region is left to search, and a playbook has no check, final step
+    /// or interrupted run left.
     pub finished: bool,
     /// The number of nodes in each state.
     pub counts: NodeCounts,
@@ -57,6 +58,14 @@ pub struct JobSummary {
     /// The run of a playbook whose failure keeps the job from asking nodes; null if the job is not held.
     #[schemars(extend("$comment" = "since 0.7.0"))]
     pub held_by: Option<String>,
+    /// The regions that a playbook has changed, and whose check has not passed yet. Left out if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.12.0"))]
+    pub owed_checks: Vec<String>,
+    /// The steps of a playbook that follow the nodes' last step, and have never begun. Left out if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.12.0"))]
+    pub owed_steps: Vec<String>,
     #[serde(skip)]
     breakdown: Breakdown,
 }
@@ -122,6 +131,8 @@ impl JobSummary {
             dismissed_regions: progress.dismissed_regions.iter().cloned().collect(),
             without_gateway: progress.is_blind,
             held_by: progress.hold.as_ref().filter(|_| !finished).map(|hold| hold.run.clone()),
+            owed_checks: progress.owed_checks().into_iter().map(str::to_owned).collect(),
+            owed_steps: progress.owed_steps().to_vec(),
         }
     }
 
@@ -168,11 +179,26 @@ impl JobSummary {
         } else if !regions.is_empty() {
             parts.push(some_nodes(regions.iter().map(String::as_str), OPEN_NAMED));
         }
+        parts.extend(self.debts());
         let not_undone = self.not_undone + usize::from(self.breakdown.has_local_undo);
         if parts.is_empty() && not_undone > 0 {
             parts.push(format!("{not_undone} not undone"));
         }
         if parts.is_empty() { "nothing".to_owned() } else { parts.join(", ") }
+    }
+
+    /// Returns the checks and the final steps that the job owes, for people.
+    pub(crate) fn debts(&self) -> Vec<String> {
+        let mut parts = Vec::new();
+        if !self.owed_checks.is_empty() {
+            let regions = some_nodes(self.owed_checks.iter().map(String::as_str), OPEN_NAMED);
+            parts.push(format!("the check of {regions}"));
+        }
+        parts.extend(self.owed_steps.last().map(|last| match self.owed_steps.len() {
+            1 => format!("the step {last}"),
+            count => format!("{count} final steps"),
+        }));
+        parts
     }
 
     /// Returns the regions that are still to be searched, each with the reason.

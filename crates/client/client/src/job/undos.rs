@@ -36,6 +36,8 @@ pub(crate) struct Review {
     pub(crate) undone: Vec<Identity>,
     /// The runs that were reviewed for the first time, or whose steps have been undone since.
     pub(crate) runs: Vec<NotUndone>,
+    /// The runs whose end the job lacks, although they can no longer be resumed, and have no reserved node.
+    pub(crate) abandoned: Vec<String>,
 }
 
 impl Undos {
@@ -73,6 +75,7 @@ impl Review {
         let undone = self.undone.into_iter().map(|node| (node, super::State::Undone));
         let mut records = Record::for_all(undone);
         records.extend(self.runs.into_iter().map(Record::NotUndone));
+        records.extend(self.abandoned.into_iter().map(Record::RunEnded));
         records
     }
 }

@@ -43,6 +43,8 @@ pub(super) struct Asking {
     pub(super) bad: BTreeMap<Name, String>,
     /// The nodes whose latest answer was that Puppet is disabled.
     pub(super) disabled: BTreeSet<Name>,
+    /// The nodes whose latest answer was a refusal, because they have the wanted state.
+    pub(super) already_so: BTreeSet<Name>,
     /// The nodes that did not get the request, and have left the run.
     pub(super) missed: BTreeSet<Name>,
     /// The nodes that may have executed the request before a crash, and are not asked again.
@@ -94,6 +96,7 @@ impl Asking {
             unchanged: BTreeSet::new(),
             bad: BTreeMap::new(),
             disabled: BTreeSet::new(),
+            already_so: BTreeSet::new(),
             missed: BTreeSet::new(),
             unknown: Vec::new(),
             withheld: BTreeSet::new(),
@@ -268,6 +271,7 @@ impl Asking {
             State::Pausing { until } if until <= now => {
                 self.open = std::mem::take(&mut self.again).into_keys().collect();
                 self.disabled.clear();
+                self.already_so.clear();
                 self.id = next;
                 self.attempt += 1;
                 self.state = State::Sent { deadline: now.saturating_add(self.timeout) };

@@ -17,6 +17,8 @@ pub(super) struct List {
     pub(super) is_batch: bool,
     /// The region that this list checks, if it is the `check` of a rollout.
     pub(super) region: Option<Name>,
+    /// True if a step of that check has ended without a result.
+    pub(super) is_inconclusive: bool,
     next: usize,
     /// The completed steps that must be undone, with their nodes.
     pub(super) done: Vec<Taken>,
@@ -90,7 +92,6 @@ impl Run {
         }
         if list.failure.is_some() {
             self.cut_short.extend(self.waiting_in(&list, self.is_in_rollout()));
-            self.note_skipped_local_steps(&list);
         }
         if let Some(mut taken) = list.done.pop() {
             let outermost = self.stack.is_empty();
@@ -129,7 +130,6 @@ impl Run {
             "" => step.name.clone(),
             around => format!("{around} / {}", step.name),
         };
-        let all = step.on.as_ref().map_or(&*list.nodes, |set| self.setup.fleet.set(set)).to_vec();
         let outermost = self.stack.is_empty();
         if let Some(error) = step.when.iter().find_map(|when| self.invalid(when)) {
             list.failure = Some(format!("{path}: {}", self.mask.text(&error)));
@@ -138,7 +138,12 @@ impl Run {
             return self.stack.push(Frame::List(list));
         }
         let is_batch = list.is_batch && step.on.is_none();
+        let around = if step.on.is_none() { list.nodes.clone() } else { Vec::new() };
         self.stack.push(Frame::List(list));
+        let all = step.on.as_ref().map_or(around, |set| self.nodes_of(set));
+        if self.is_settled(&step, &path) {
+            return;
+        }
         let inputs = self.setup.for_conditions(&self.playbook);
         let unmet = step.when.iter().find_map(|when| self.unmet(when, &inputs));
         if let Some(why) = unmet {
@@ -162,7 +167,10 @@ impl Run {
                 let nodes = vec![HERE.into()];
                 self.ask(&Taken { step, path, nodes, batch }, Purpose::Do, &request, out);
             }
-            Work::Wait(lasts) => self.pause(*lasts, path, out),
+            Work::Wait(lasts) => {
+                self.close_final_step(&path);
+                self.pause(*lasts, path, out);
+            }
             Work::Steps { steps, rollout: None } => {
                 let inner = List { is_batch, ..List::inside(steps.clone(), &path, nodes) };
                 self.stack.push(Frame::List(inner));
@@ -175,6 +183,17 @@ impl Run {
                 self.roll_out(taken, rollout, out);
             }
         }
+    }
+
+    /// Returns the nodes of a set. In a check, the only set of a job also has the nodes that an earlier run has
+    /// changed, because the step might otherwise pass without any.
+    fn nodes_of(&self, set: &str) -> Vec<Name> {
+        let fleet = &self.setup.fleet;
+        let is_in_check = self.is_in_rollout() && self.current_batch().is_none();
+        if is_in_check && fleet.sets.len() <= 1 && self.setup.debts.has_work() {
+            return fleet.regions.keys().cloned().collect();
+        }
+        fleet.set(set).to_vec()
     }
 
     /// Records a failure in the current list of steps.

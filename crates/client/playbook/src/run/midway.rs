@@ -10,7 +10,6 @@ use super::{
     asking::Asking,
     event::{NAMED_MAX, names_or_number},
     list::List,
-    progress::has_effect,
 };
 use crate::{Name, Work};
 
@@ -53,7 +52,7 @@ impl Run {
             let effects = self.effects.of(&node);
             let is_stranded = is_stranded(&&node);
             if let Some(asking) = current.filter(|_| at_work.contains(&node))
-                && (is_stranded || has_effect(asking))
+                && (is_stranded || asking.step.may_change())
             {
                 midway.healthy.entry(asking.path.as_str().into()).or_default().push(node);
             } else if let Some(effects) = effects.filter(|_| is_stranded) {
@@ -153,41 +152,11 @@ impl Run {
     }
 
     /// Returns true unless a condition on the inputs skips the step.
-    fn is_due(&self, step: &SharedStep) -> bool {
+    pub(super) fn is_due(&self, step: &SharedStep) -> bool {
         step.when.iter().all(|when| {
             let inputs = self.setup.for_conditions(&self.playbook);
             self.unmet(when, &inputs).is_none() || self.invalid(when).is_some()
         })
-    }
-
-    /// Returns the programs and webhooks that a stop has skipped after the nodes' last step. Returns none if a
-    /// node has further steps, because the run that finishes it also runs these.
-    pub fn skipped_local_steps(&self) -> &[String] {
-        let left = Vec::from_iter(self.unfinished().union(&self.unverified).cloned());
-        if self.alive(&left).is_empty() { &self.skipped_local_steps } else { &[] }
-    }
-
-    /// Notes the remaining programs and webhooks of a list, if a stop has ended it.
-    pub(super) fn note_skipped_local_steps(&mut self, list: &List) {
-        if list.failure != self.is_stopped() || self.is_in_rollout() {
-            return;
-        }
-        // A list passes here again after each of its undos.
-        for name in self.local_steps(list.remaining()) {
-            if !self.skipped_local_steps.contains(&name) {
-                self.skipped_local_steps.push(name);
-            }
-        }
-    }
-
-    /// Returns the names of the programs and webhooks among these steps.
-    fn local_steps(&self, steps: &[SharedStep]) -> Vec<String> {
-        let names = |step: &SharedStep| match &step.work {
-            Work::Request(request) if !request.is_for_nodes() => vec![step.name.clone()],
-            Work::Steps { steps, .. } => self.local_steps(steps),
-            Work::Request(_) | Work::Wait(_) => Vec::new(),
-        };
-        steps.iter().filter(|step| self.is_due(step)).flat_map(names).collect()
     }
 
     /// Adds the nodes that steps would concern. `around` are those of the enclosing step.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Frame, HERE, Phase, Run, asking::Asking, list::List};
-use crate::{Name, Request, changes_nothing};
+use crate::Name;
 
 /// The progress of a node that has got a step. Hooks do not count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,19 +32,10 @@ impl Run {
         self.effects.nodes().map(|node| (node.clone(), progress(node))).collect()
     }
 
-    /// Returns the nodes that are done although their check has not run, by region. Omits a region in which the
-    /// wave has further nodes, because the run that changes these also checks the region.
-    pub fn done_without_check(&self) -> BTreeMap<Name, Vec<Name>> {
-        let progress = self.node_progress();
-        let is_done = |node: &Name| progress.get(node) == Some(&NodeProgress::Complete);
-        let mut regions: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
-        for node in self.alive(&Vec::from_iter(self.awaiting_check.iter().cloned())) {
-            if let Some(region) = self.setup.fleet.region(&node) {
-                regions.entry(region.clone()).or_default().push(node);
-            }
-        }
-        regions.retain(|_, nodes| nodes.iter().all(is_done));
-        regions
+    /// Returns the nodes that a failed check or final step keeps from being done. That includes nodes whose steps
+    /// an earlier run has executed.
+    pub fn unverified(&self) -> &BTreeSet<Name> {
+        &self.unverified
     }
 
     /// Returns true if the current list has the playbook's own steps, and is neither a hook nor a check.
@@ -59,7 +50,7 @@ impl Run {
             return;
         }
         let step = Name::from(asking.path.as_str());
-        let has_effect = has_effect(asking);
+        let has_effect = asking.step.may_change();
         let nodes: BTreeSet<_> = asking.reached().cloned().collect();
         let changed = || nodes.iter().filter(|node| !asking.unchanged.contains(*node));
         for node in nodes.iter().filter(|node| &***node != HERE) {
@@ -75,6 +66,9 @@ impl Run {
                 changed().filter(|it| !asking.bad.contains_key(*it)).cloned().collect();
             self.outer_steps.extend((!kept.is_empty()).then(|| (asking.path.clone(), kept)));
         }
+        self.owe_wave(&nodes);
+        self.note_nodes_with_change(asking);
+        self.close_final_step(&asking.path);
         if nodes.iter().any(|node| &**node != HERE) {
             self.latest_nodes = nodes;
         }
@@ -87,6 +81,7 @@ impl Run {
         } else if self.is_in_own_steps() && !asking.request.is_for_nodes() {
             // A program or webhook after the nodes' last step may be a check in all but name.
             self.unverified.extend(self.latest_nodes.iter().cloned());
+            self.close_final_steps_after_failure(&asking.path);
         }
     }
 
@@ -137,35 +132,22 @@ impl Run {
         let has_failed = list.failure.is_some() && list.failure != self.stopping;
         if list.region.is_some() && has_failed {
             self.note_failed_check();
-        } else if list.region.is_some() && list.failure.is_none() {
-            for node in &list.nodes {
-                self.awaiting_check.remove(node);
-            }
+        } else if let Some(region) = &list.region
+            && list.failure.is_none()
+        {
+            self.conclude_check(list, region);
         }
     }
 
     /// Notes that the current check has failed, so the nodes of its region and of the wave's further regions
     /// are not done.
     pub(super) fn note_failed_check(&mut self) {
-        let rolling = self.stack.iter().rev().find_map(|frame| match frame {
-            Frame::Rolling(rolling) => Some(rolling),
-            Frame::List(_) => None,
-        });
-        if let Some(rolling) = rolling {
-            self.unverified.extend(rolling.unchecked(&self.setup.fleet).cloned());
-        }
+        let nodes = self.rolling().into_iter().flat_map(|it| it.unchecked(&self.setup.fleet));
+        let nodes: Vec<_> = nodes.cloned().collect();
+        self.unverified.extend(nodes);
     }
 
     fn has_left_early(&self, node: &Name) -> bool {
         self.cut_short.contains(node) || self.failed.contains_key(node)
     }
-}
-
-/// Returns true if a step may change something.
-pub(super) fn has_effect(asking: &Asking) -> bool {
-    let only_reads = matches!(
-        &asking.request,
-        Request::Action { agent, action, .. } if changes_nothing(agent, action)
-    );
-    !only_reads || asking.step.undo.is_some()
 }

@@ -9,7 +9,7 @@ use super::{
     asking::{Asking, Next},
     list::Taken,
 };
-use crate::{Name, Request};
+use crate::{Name, Request, is_already_so_refusal};
 
 impl Run {
     /// Sends a request to nodes, or starts an operation on this host.
@@ -101,6 +101,9 @@ impl Run {
         let judged = judged.unwrap_or_else(|| asking.judge(answer, &self.shown));
         self.board.answer(node, judged.failure.is_none());
         asking.disabled.extend(answer.is_disabled.then(|| node.into()));
+        if node != HERE && is_already_so_refusal(answer.status, &answer.message) {
+            asking.already_so.insert(node.into());
+        }
         asking.enter(node, judged);
     }
 
@@ -203,6 +206,9 @@ impl Run {
         let Asking { step, path, good, unchanged, bad, disabled, unknown, total, .. } = asking;
         self.touch_nodes(asking);
         self.note_step(asking);
+        if !unknown.is_empty() {
+            self.note_inconclusive_check();
+        }
         let is_in_doubt = |node: &&Name| &***node != HERE && !unknown.is_empty();
         for node in unknown.iter().chain(asking.on_behalf_of()).filter(is_in_doubt) {
             self.unknown.entry(node.clone()).or_default().push(path.clone());

@@ -1,28 +1,37 @@
 //! Rollouts. Nodes are changed wave by wave and batch by batch, until all are done or too many
 //! fail.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use super::{
-    Action, Active, Frame, News, Phase, Run, SharedStep,
+    Action, Active, Frame, News, Phase, Run,
     batch::Batch,
-    canary::{Canary, canaries, lost_before},
+    canary::{Canary, canaries},
     list::{List, Taken},
+    owed_waves::PlacedWave,
 };
-use crate::{Confirm, Fleet, Name, Rollout, Steps, Wave, Work, waves::remaining_waves};
+use crate::{
+    Fleet, Name, Rollout, Steps, Wave, Work,
+    waves::{remaining_waves, waves_with_debts},
+};
 
 /// A rollout in progress.
 #[derive(Debug)]
 pub(super) struct Rolling {
-    path: String,
+    pub(super) path: String,
+    /// The number of the rollout in its playbook.
+    pub(super) number: usize,
     steps: Steps,
     rollout: Box<Rollout>,
+    /// The waves. One has no nodes if it only pays a debt.
     waves: Vec<Wave>,
-    canaries: Vec<Canary>,
+    pub(super) canaries: Vec<Canary>,
     /// The index of the current wave.
     wave: usize,
     next: Next,
     batches: Vec<Vec<Name>>,
+    /// The nodes that an earlier run has changed in the current wave. They get only its check.
+    earlier_nodes: Vec<Name>,
     /// The latest batch that has begun.
     pub(super) batch: Batch,
     /// True if a step has got the nodes of that batch, and so may have drained them.
@@ -49,26 +58,22 @@ enum Next {
 }
 
 impl Rolling {
-    pub(super) fn new(
-        step: &SharedStep,
-        path: String,
-        rollout: &Rollout,
-        fleet: &Fleet,
-        nodes: &[Name],
-    ) -> Self {
+    fn new(Taken { step, path, .. }: Taken, rollout: &Rollout, number: usize) -> Self {
         let steps = match &step.work {
             Work::Steps { steps, .. } => steps.clone(),
             Work::Request(_) | Work::Wait(_) => Vec::new().into(),
         };
         Self {
             path,
+            number,
             steps,
             rollout: Box::new(rollout.clone()),
-            waves: remaining_waves(rollout, fleet, nodes),
+            waves: Vec::new(),
             canaries: Vec::new(),
             wave: 0,
             next: Next::Wave,
             batches: Vec::new(),
+            earlier_nodes: Vec::new(),
             batch: Batch::default(),
             has_named_batch: false,
             size: 0,
@@ -88,26 +93,49 @@ impl Rolling {
     /// Returns the nodes of the region that is being checked, and of the wave's further regions.
     pub(super) fn unchecked<'r>(&'r self, fleet: &'r Fleet) -> impl Iterator<Item = &'r Name> {
         let passed = if let Next::Check(next) = self.next { next.saturating_sub(1) } else { 0 };
-        self.waves.get(self.wave).into_iter().flat_map(move |wave| {
-            let regions = wave.regions.get(passed..).unwrap_or_default();
-            wave.nodes.iter().filter(|it| fleet.region(it).is_some_and(|it| regions.contains(it)))
-        })
+        let wave = self.waves.get(self.wave);
+        let regions = wave.and_then(|wave| wave.regions.get(passed..)).unwrap_or_default();
+        self.checked_nodes().filter(|it| fleet.region(it).is_some_and(|it| regions.contains(it)))
     }
 
-    /// Returns an error message if the next wave must not begin, because a region before it was missed.
-    fn check_canaries(&self, missed: &BTreeSet<Name>) -> Option<String> {
-        let next = match self.next {
-            Next::Wave => self.wave,
+    /// Returns the nodes that the check of the current wave is about, including those that have left the run.
+    pub(super) fn checked_nodes(&self) -> impl Iterator<Item = &Name> {
+        let own = self.waves.get(self.wave).into_iter().flat_map(|wave| &wave.nodes);
+        own.chain(&self.earlier_nodes)
+    }
+
+    /// Returns the current wave.
+    pub(super) fn placed_wave(&self) -> Option<PlacedWave<'_>> {
+        let (wave, is_first) = (self.waves.get(self.wave)?, self.wave == 0);
+        Some(PlacedWave { rollout: &self.rollout, number: self.number, wave, is_first })
+    }
+
+    pub(super) fn previous_wave(&self) -> Option<&Wave> {
+        self.waves.get(self.wave.checked_sub(1)?)
+    }
+
+    /// Returns true if the current wave has had nodes to change in this run.
+    pub(super) fn has_changes(&self) -> bool {
+        self.size > 0
+    }
+
+    pub(super) fn is_about_to_settle(&self) -> bool {
+        self.next == Next::Settle
+    }
+
+    /// Returns the index of the next wave, at the moments when the rollout decides whether that may begin.
+    pub(super) fn wave_ahead(&self) -> Option<usize> {
+        match self.next {
+            Next::Wave => Some(self.wave),
             // Neither a check nor a question makes sense for a region without changes.
-            Next::Settle => self.wave + 1,
-            Next::Pause(_) | Next::Batch(_) | Next::Check(_) | Next::Confirm => return None,
-        };
-        let place = self.waves.get(next)?.place();
-        let region = lost_before(next, &self.canaries, missed)?;
-        Some(format!(
-            "{}: all nodes of {region} were missed, so {place} was not changed; rerun the playbook when {region} is back, or add --allow-missing-regions {region}",
-            self.path
-        ))
+            Next::Settle => Some(self.wave + 1),
+            Next::Pause(_) | Next::Batch(_) | Next::Check(_) | Next::Confirm => None,
+        }
+    }
+
+    /// Returns the first wave from this index on that has nodes to change.
+    pub(super) fn next_wave_with_nodes(&self, from: usize) -> Option<&Wave> {
+        self.waves.iter().skip(from).find(|wave| !wave.nodes.is_empty())
     }
 
     /// Counts failed nodes of the current wave. Returns an error message if there are too many.
@@ -168,16 +196,6 @@ impl Rolling {
             }
         }
     }
-
-    /// Returns true if the user must confirm that the rollout continues after the current wave.
-    fn asks_a_person(&self) -> bool {
-        let more = self.wave + 1 < self.waves.len();
-        more && match self.rollout.confirm {
-            Confirm::Never => false,
-            Confirm::First => self.wave == 0,
-            Confirm::Each => true,
-        }
-    }
 }
 
 impl Run {
@@ -187,7 +205,8 @@ impl Run {
             rolling.failure = self.is_stopped();
         }
         if rolling.failure.is_none() {
-            rolling.failure = rolling.check_canaries(&self.missed);
+            rolling.failure = self.check_canaries(&rolling);
+            self.lacks_canary = rolling.failure.is_some();
             // The nodes of the other regions might have answered.
             self.asked_nodes &= rolling.failure.is_none();
         }
@@ -226,16 +245,17 @@ impl Run {
             Next::Settle => {
                 rolling.next = Next::Check(0);
                 // After the last wave, the pause is useful only before a check.
-                let last = rolling.wave + 1 == rolling.waves.len();
+                let last = rolling.next_wave_with_nodes(rolling.wave + 1).is_none();
                 if !(last && rolling.rollout.check.is_empty()) {
-                    let (lasts, what) = (rolling.rollout.settle, "settling");
+                    let lasts = self.begin_to_settle(&rolling);
                     self.stack.push(Frame::Rolling(rolling));
-                    return self.pause(lasts, what.to_owned(), out);
+                    return self.pause(lasts, "settling".to_owned(), out);
                 }
             }
             Next::Check(number) => return self.check_region(rolling, number),
             Next::Confirm => {
-                let asks = rolling.asks_a_person();
+                let asks = self.complete_wave(&rolling)
+                    && rolling.next_wave_with_nodes(rolling.wave + 1).is_some();
                 let question = format!("{} completed, continue", rolling.place());
                 rolling.wave += 1;
                 rolling.next = Next::Wave;
@@ -251,15 +271,19 @@ impl Run {
 
     /// Starts a rollout for the nodes that have not failed, and reports the waves without any.
     pub(super) fn roll_out(&mut self, taken: Taken, rollout: &Rollout, out: &mut Vec<Action>) {
-        let Taken { step, path, nodes, .. } = taken;
-        let fleet = &self.setup.fleet;
+        let (fleet, nodes) = (&self.setup.fleet, taken.nodes.clone());
         let waves = remaining_waves(rollout, fleet, &nodes);
         let gone = waves.iter().filter(|wave| self.alive(&wave.nodes).is_empty());
-        out.extend(gone.map(|wave| skipped(&path, wave)));
-        let mut rolling = Rolling::new(&step, path, rollout, fleet, &self.alive(&nodes));
+        out.extend(gone.map(|wave| skipped(&taken.path, wave)));
+        let number = self.playbook.rollouts().iter().position(|it| Arc::ptr_eq(it, &taken.step));
+        let mut rolling = Rolling::new(taken, rollout, number.unwrap_or_default());
+        let debts = self.debts.waves.iter().filter(|owed| owed.rollout == rolling.number);
+        rolling.waves =
+            waves_with_debts(rollout, fleet, &self.alive(&nodes), &Vec::from_iter(debts));
         if self.phase == Phase::Main {
             rolling.canaries = canaries(rollout, &self.setup, &nodes, &rolling.waves);
         }
+        self.had_change.clear();
         self.stack.push(Frame::Rolling(rolling));
     }
 
@@ -268,13 +292,19 @@ impl Run {
         let nodes = self.alive(&wave.nodes);
         rolling.size = nodes.len();
         rolling.failed.clear();
+        rolling.earlier_nodes = self.nodes_to_check(rolling.number, wave);
         if nodes.is_empty() {
-            out.push(skipped(&rolling.path, wave));
-            rolling.wave += 1;
+            if self.debts.of_wave(rolling.number, wave).next().is_some() {
+                let step = format!("{}, {}", rolling.path, wave.place());
+                let why = "because an earlier run has changed it".to_owned();
+                out.push(Action::Tell(News::StepSkipped { step, why }));
+                rolling.next = Next::Settle;
+                rolling.batches.clear();
+            } else {
+                out.push(skipped(&rolling.path, wave));
+                rolling.wave += 1;
+            }
             return;
-        }
-        if !rolling.rollout.check.is_empty() {
-            self.awaiting_check.extend(nodes.iter().cloned());
         }
         let batch = wave.batch(&rolling.rollout, nodes.len());
         rolling.batches = nodes.chunks(batch).map(<[Name]>::to_vec).collect();
@@ -297,9 +327,15 @@ impl Run {
             return self.stack.push(Frame::Rolling(rolling));
         };
         rolling.next = Next::Check(number + 1);
-        let of_region = |node: &&Name| self.setup.fleet.region(node) == Some(&region);
-        let nodes = wave.map_or(&[][..], |wave| wave.nodes.as_slice());
-        let nodes: Vec<_> = nodes.iter().filter(of_region).cloned().collect();
+        let owes_check = wave.is_some_and(|wave| {
+            let mut debts = self.debts.of_wave(rolling.number, wave);
+            !self.in_region(&wave.nodes, &region).is_empty()
+                || debts.any(|owed| owed.needs_check && owed.region == region)
+        });
+        if !owes_check {
+            return self.stack.push(Frame::Rolling(rolling));
+        }
+        let nodes = self.in_region(&Vec::from_iter(rolling.checked_nodes().cloned()), &region);
         let check = rolling.rollout.check.clone();
         let mut list = List::inside(check, &format!("check {region}"), self.alive(&nodes));
         list.region = Some(region);

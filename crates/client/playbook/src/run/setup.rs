@@ -8,7 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::{Fleet, InputKind, Name, Playbook, Rules, Values, template::names};
+use crate::{Debts, Fleet, InputKind, Name, Playbook, Rules, Values, template::names};
 
 /// The data that a run needs in addition to its playbook.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -19,7 +19,7 @@ pub struct Setup {
     pub caller: String,
     /// The values of the inputs.
     pub inputs: Map<String, Value>,
-    /// The nodes.
+    /// The nodes. Those that are in no set were changed by an earlier run, and get only the check that it owes.
     pub fleet: Fleet,
     /// The timeouts of agents.
     pub timeouts: BTreeMap<String, Duration>,
@@ -27,9 +27,15 @@ pub struct Setup {
     /// replayed without the secrets if these are known.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub decided: BTreeMap<String, bool>,
-    /// The regions that a rollout must not pass if it names them, and has missed all their nodes.
+    /// The regions that a rollout must not pass if it names them, and none of their nodes has got the change.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub required_regions: BTreeSet<Name>,
+    /// The debts that the run has taken over from its job.
+    #[serde(default, skip_serializing_if = "Debts::is_empty")]
+    pub debts: Debts,
+    /// The start of the run, in milliseconds since 1970. It is 0 in runs before 0.12.0.
+    #[serde(default)]
+    pub started_ms: u64,
     /// The rules by which the run began.
     #[serde(default = "Rules::unrecorded", skip_serializing_if = "Rules::is_unrecorded")]
     pub rules: Rules,
@@ -45,6 +51,12 @@ pub enum Secrets {
 }
 
 impl Setup {
+    /// Returns true if the run has a node to change or to check, or a final step that an earlier run has left.
+    pub fn has_work(&self) -> bool {
+        let final_steps = &self.debts.final_steps;
+        !self.fleet.regions.is_empty() || (final_steps.is_due && !final_steps.steps.is_empty())
+    }
+
     /// Returns the values of placeholders at the start of the run.
     pub fn values(&self, playbook: &Playbook, secrets: Secrets) -> Values {
         let mut values: Values = [

@@ -73,7 +73,10 @@ impl Run {
                 let ask = *ask;
                 self.on_confirmed(ask, false);
             }
-            Some(Active::Pause { .. } | Active::Confirm { .. }) => self.active = None,
+            Some(Active::Pause { .. } | Active::Confirm { .. }) => {
+                self.active = None;
+                self.note_inconclusive_check();
+            }
             Some(Active::Asking(asking)) => asking.stop_retrying(self.now),
             None => {}
         }

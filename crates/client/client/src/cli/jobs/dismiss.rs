@@ -52,7 +52,7 @@ pub(crate) struct DismissArgs {
     /// The missed nodes that may not match the filter, because they were offline during discovery
     #[arg(long, group = "what")]
     pub(crate) may_not_match: bool,
-    /// Stop searching this region, and leave out all its nodes that are not done
+    /// Stop searching this region, leave out its nodes that are not done, and skip a playbook's pending check there
     #[arg(long, value_name = "REGION", group = "what")]
     pub(crate) region: Option<String>,
 }
@@ -67,14 +67,18 @@ impl DismissArgs {
         let name: JobName = self.job.name.parse()?;
         let mut job = open(folder, &name, environment)?;
         let nodes = self.chosen(&job)?;
-        if nodes.iter().any(|node| job.progress().state(node) == Some(State::Silent)) {
+        let cancels_check =
+            self.region.as_ref().is_some_and(|it| job.progress().owed_checks().contains(&**it));
+        if cancels_check || nodes.iter().any(|it| job.progress().state(it) == Some(State::Silent)) {
             end_interrupted_runs(&mut job, "jobs dismiss", environment)?;
         }
         let was_held = job.progress().hold.is_some();
         job.dismiss(nodes.clone())?;
         if let Some(region) = &self.region {
             job.dismiss_region(region)?;
-            console.say(&format!("Dismissed region {region} from job {name}"));
+            job.cancel_debts_of(region)?;
+            let effect = if cancels_check { ", so its check will not run" } else { "" };
+            console.say(&format!("Dismissed region {region} from job {name}{effect}"));
         }
         job.save_and_mark_if_finished()?;
         if !nodes.is_empty() {
@@ -154,6 +158,9 @@ fn report_standing(job: &Job, console: &mut Console) {
 fn nodes_of_region(region: &str, job: &Job) -> Result<Vec<Identity>, CommandError> {
     let nodes = if region == UNKNOWN_REGION { Vec::new() } else { job.open_nodes_in(region) };
     let progress = job.progress();
+    if progress.owed_checks().contains(region) {
+        return Ok(nodes);
+    }
     let problem = if progress.scope == Scope::Everywhere {
         "the job does not know its regions yet; run its command first, with --allow-missing-regions if it is a playbook"
             .to_owned()

@@ -29,7 +29,7 @@ use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client, job};
 use crate::config::Config;
 use crate::connection::client::Client;
 use crate::environment::Environment;
-use crate::job::{Access, Job, State as NodeState, now_ms};
+use crate::job::{Access, Job, RunEnd, State as NodeState, now_ms};
 use crate::request::new_request_id;
 use crate::run::playbook::{
     Begun, DriveError, Driver, Event, Folder, Lock, Omitted, Playbook, Report, Secrets, Setup,
@@ -126,6 +126,7 @@ impl Prepared {
         // its tasks.
         let (name, prefix) = random.split_at_checked(12).unwrap_or_default();
         let name = name.get(..6).unwrap_or_default();
+        let at_ms = now_ms();
         let listen = client.config.discovery_timeout;
         let setup = Setup {
             id: format!("{}-{name}", self.playbook.name),
@@ -134,10 +135,11 @@ impl Prepared {
             fleet: found.fleet.clone(),
             timeouts: timeouts(&self.playbook, &client.config.libraries, listen),
             rules: self.playbook.rules,
+            started_ms: at_ms,
             ..Setup::default()
         };
         Ok(Begun {
-            at_ms: now_ms(),
+            at_ms,
             playbook: self.playbook.name.clone(),
             way: way(connect, tasks, environment),
             folder: self.folder.clone(),
@@ -218,7 +220,9 @@ impl RunPlaybookArgs {
             own_region: own_region(&self.connect, &prepared, environment)?,
             region_fact: self.region_fact.as_deref(),
         };
-        let is_idle = open.job.can_skip_search() || finish::has_halted_run(&open.job, environment);
+        let is_halted = open.job.progress().hold.is_some()
+            || finish::waits_for_run(&open.job, &prepared.playbook, &store);
+        let is_idle = is_halted || open.job.can_skip_search();
         let found = if is_idle {
             Found::default()
         } else {
@@ -231,22 +235,28 @@ impl RunPlaybookArgs {
         let mut begun =
             prepared.begun(&found, (&self.connect, &self.tasks), session.client, environment)?;
         // A job that only waits has not looked for the regions that a rollout names.
-        let only_waits =
-            is_idle || (job.is_named_by_job_option() && found.fleet.regions.is_empty());
+        let needs_no_nodes = job.is_named_by_job_option() || job.progress().has_debts();
+        let only_waits = is_idle || (needs_no_nodes && found.fleet.regions.is_empty());
         if !only_waits {
             let planned = outline(&prepared.playbook, &begun.setup, &found)?;
             warn_of_missing_facts(&planned, session.console);
         }
         begun.setup.fleet.remove(&found.excluded);
         begun.setup.required_regions =
-            required_regions(&found, job.progress(), &session.client.allow_missing_regions);
+            required_regions(&found, &job, &session.client.allow_missing_regions);
+        if !is_halted
+            && let Err(error) =
+                finish::take_over_debts(&prepared, &mut begun, &mut job, session).await
+        {
+            return finish::conclude_without_run(job, Err(error), session);
+        }
         let mut omitted = finish::omitted(&prepared.playbook, &found);
         if finish::is_repeatable(&prepared.playbook) {
             job::store(&mut job, session.client);
         }
         // Programs and webhooks must not run again for a job that has no node left.
-        let has_left_out_all = job.is_named_by_job_option() || !found.excluded.is_empty();
-        if is_idle || (begun.setup.fleet.regions.is_empty() && has_left_out_all) {
+        let has_left_out_all = is_idle || needs_no_nodes || !found.excluded.is_empty();
+        if has_left_out_all && !begun.setup.has_work() {
             let report = empty_report(prepared.playbook, &begun, omitted.clone())?;
             let report = Report { job: job.summary(), ..report };
             let result = self.print_empty(&report, session.console);
@@ -261,9 +271,10 @@ impl RunPlaybookArgs {
         omitted.job_file = job.path().map(|path| environment.folder.join(path));
         omitted.is_reversal = job.has_origin();
         omitted.is_job_named = job.is_named_by_job_option();
-        finish::reserve(&mut job, &begun, session.client).await?;
+        finish::reserve(&mut job, &prepared.playbook, &begun, session.client).await?;
         let folder = store.create_with(&begun, &omitted, &prepared.text).inspect_err(|_| {
-            job.end_run(&begun.setup.id, None, |_| NodeState::Missed.into()).ok();
+            let end = RunEnd { debts: begun.setup.debts.clone(), ..RunEnd::default() };
+            job.end_run(&begun.setup.id, end, |_| NodeState::Missed.into()).ok();
         })?;
         screen.begin(&begun);
         let inputs = prepared.inputs;

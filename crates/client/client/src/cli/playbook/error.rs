@@ -34,6 +34,9 @@ pub(super) enum PlaybookError {
         /// The regions to allow. `None` if that would not help, because a job has no other node left.
         allow: Option<String>,
     },
+    /// The job owes the check of a wave, but has no node for it.
+    #[error("no step runs, because the job owes the check of {place}, and {reason}")]
+    Unchecked { place: String, reason: String },
     /// The nodes cannot be divided into waves.
     #[error("step {step:?}, rollout: {detail}")]
     Waves { step: String, detail: String },
@@ -137,6 +140,7 @@ impl PlaybookError {
             | Self::Origin(_)
             | Self::Nodes { .. }
             | Self::Unreached { .. }
+            | Self::Unchecked { .. }
             | Self::Waves { .. }
             | Self::Store(_)
             | Self::NobodyToAsk { .. }
@@ -150,7 +154,9 @@ impl PlaybookError {
         match self {
             Self::Command(error) => error.verdict(),
             Self::Reworded { verdict, .. } => *verdict,
-            Self::Drive { .. } | Self::Unreached { .. } => Verdict::Partial,
+            Self::Drive { .. } | Self::Unreached { .. } | Self::Unchecked { .. } => {
+                Verdict::Partial
+            }
             Self::Store(StoreError::Running { .. } | StoreError::Locked { .. }) => Verdict::Partial,
             Self::Read { .. }
             | Self::Wrong { .. }

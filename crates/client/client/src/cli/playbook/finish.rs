@@ -3,6 +3,7 @@
 //! An interrupted run can be resumed at any time, with the same nodes. So a run marks all its nodes as
 //! asked before its first step, and stores their results at its end.
 
+mod debts;
 mod results;
 mod review;
 
@@ -14,6 +15,7 @@ use antiphon_playbook::{HERE, NodeSet, NodeSource};
 use antiphon_wire::Identity;
 use serde_json::json;
 
+pub(super) use self::debts::take_over_debts;
 use self::results::Results;
 pub(in crate::cli) use self::review::{review_content, review_job};
 use super::PlaybookError;
@@ -132,14 +134,16 @@ pub(super) fn omitted(playbook: &Playbook, found: &Found) -> Omitted {
     }
 }
 
-/// Adds the nodes of a new run to its job.
+/// Adds the nodes of a new run to its job, with the debts that a kill could leave.
 pub(super) async fn reserve(
     job: &mut Job,
+    playbook: &Playbook,
     begun: &Begun,
     client: &mut Client,
 ) -> Result<(), CommandError> {
     job::begin(job, &identities(&begun.setup.fleet), Acting::Playbook, client).await?;
-    Ok(job.reserve(&begun.setup.id)?)
+    let debts = antiphon_playbook::Run::new(playbook.clone(), begun.setup.clone()).possible_debts();
+    Ok(job.reserve(&begun.setup.id, debts)?)
 }
 
 /// Returns the job of an interrupted run. The run can go on without the file, which has its nodes
@@ -168,19 +172,21 @@ pub(super) fn reopen(
 
 /// Returns true if a run may still ask its nodes.
 pub(in crate::cli) fn holds_nodes(run: &str, environment: &Environment) -> bool {
-    open_report(run, environment).is_some()
+    Store::of(environment).is_ok_and(|store| open_report(run, &store).is_some())
 }
 
-/// Returns true if a run of the job is paused, or was interrupted after its failure or a request to stop. It has
-/// not held the job, because it has not ended.
-pub(super) fn has_halted_run(job: &Job, environment: &Environment) -> bool {
-    let mut reports = job.progress().runs.iter().filter_map(|run| open_report(run, environment));
-    reports.any(|report| report.error.is_some() || report.was_stopped || report.paused)
+/// Returns true if the job must wait for a run that has not ended, and so has neither held it nor stored its debts.
+/// Only if that run has no waves and no final steps, and has not failed, may another one serve late nodes.
+pub(super) fn waits_for_run(job: &Job, playbook: &Playbook, store: &Store) -> bool {
+    let has_order = playbook.has_rollout() || !job.progress().debts.final_steps.steps.is_empty();
+    let mut reports = job.progress().runs.iter().filter_map(|run| open_report(run, store));
+    reports.any(|report| has_order || report.error.is_some() || report.was_stopped || report.paused)
 }
 
 /// Returns the report of a run that has not ended.
-fn open_report(run: &str, environment: &Environment) -> Option<Report> {
-    let (folder, begun) = Store::of(environment).ok()?.find(Some(run)).ok()?;
+pub(super) fn open_report(run: &str, store: &Store) -> Option<Report> {
+    let folder = store.folder(run);
+    let begun = folder.begun().ok()?;
     let report = report(&folder, &begun, &stored_playbook(&folder).ok()?).ok()?;
     matches!(report.state, State::Running | State::Interrupted).then_some(report)
 }
@@ -194,7 +200,7 @@ pub(super) fn add_results(
     console: &mut Console,
 ) {
     let results = Results::of(playbook, report);
-    let ended = job.end_run(&report.run, results.to_blame(), |node| results.of_node(node.as_str()));
+    let ended = job.end_run(&report.run, results.run_end(), |node| results.of_node(node.as_str()));
     for (node, details) in results.details() {
         if job.progress().state(&node) == Some(crate::job::State::Failed) {
             job.set_details(&node, details.kind, details.text);
@@ -252,12 +258,13 @@ pub(super) fn conclude(
         );
     }
     let is_unfinished = |state| matches!(state, NodeState::Passed | NodeState::Undone);
+    let has_debts = job.path().is_some() && job.progress().has_debts();
     let needs_rerun = if is_good {
         omitted.can_be_finished
     } else {
         job.path().is_some() && job.progress().count(is_unfinished) > 0
     };
-    let offer = if needs_rerun { Offer::Always } else { Offer::IfWatched };
+    let offer = if needs_rerun || has_debts { Offer::Always } else { Offer::IfWatched };
     let run = Run { offer, is_playbook: true };
     let last_lines = report.last_lines();
     for (node, why) in report.failed.iter().filter(|(node, _)| &***node != HERE) {

@@ -166,9 +166,9 @@ pub(super) async fn find_nodes(
             count += count_changed(&open.job, &nodes, purpose, session.client).await?;
         }
         let has_work = nodes.iter().any(|node| !open.job.must_skip_node(node));
-        if count < set.at_least
-            && (has_work || !continues_rollout || !open.job.is_named_by_job_option())
-        {
+        let needs_no_nodes = (continues_rollout && open.job.is_named_by_job_option())
+            || open.job.progress().has_debts();
+        if count < set.at_least && (has_work || !needs_no_nodes) {
             let error = wrong(format!("found {count} nodes, but at_least is {}", set.at_least));
             // The playbook is not wrong if its nodes are only down, so the job waits for them.
             let are_down = continues_rollout || found.shortfall.lacks_nodes() || !silent.is_empty();

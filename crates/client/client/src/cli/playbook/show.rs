@@ -244,16 +244,6 @@ fn left_behind(text: &mut String, report: &Report) {
     for group in report.undone_groups() {
         writeln!(text, "  {}: {}", group.label, group.nodes).ok();
     }
-    for group in report.unchecked_groups() {
-        writeln!(text, "  {}: {}", group.label, group.nodes).ok();
-        writeln!(text, "    check them yourself, because the job continues without that check")
-            .ok();
-    }
-    if !report.skipped_local_steps.is_empty() {
-        writeln!(text, "  skipped because of the stop: {}", report.skipped_local_steps.join(", "))
-            .ok();
-        writeln!(text, "    rerunning a finished job does not run these steps").ok();
-    }
     for kept in &report.in_effect {
         writeln!(text, "  still in effect: {} on {}", kept.step, unfinished_nodes(&kept.nodes))
             .ok();

@@ -202,6 +202,7 @@ impl SimulatePlaybookArgs {
             id: playbook.name.clone(),
             caller: "simulated".to_owned(),
             inputs,
+            required_regions: fleet.regions.values().cloned().collect(),
             fleet,
             timeouts: timeouts(playbook, &libraries, Duration::from_secs(2)),
             ..Setup::default()

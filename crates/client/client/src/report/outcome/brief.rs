@@ -150,6 +150,9 @@ fn counts(job: &Job, unreached: &Unreached<'_>, ending: &Ending<'_>) -> Option<S
     let has_name = job.has_user_chosen_name();
     let regions = missing_regions(ending, has_name.then_some(&summary));
     left.extend((!regions.is_empty()).then(|| listed(&regions)));
+    if job.path().is_some() {
+        left.extend(summary.debts());
+    }
     let (name, done) = (&summary.name, summary.counts.done);
     if has_name {
         let left = if left.is_empty() { summary.left() } else { left.join(", ") };

@@ -27,7 +27,8 @@ impl Leftovers {
         let disabled = progress.disabled_nodes().count();
         let waiting = progress.count(State::is_waiting);
         let are_all = progress.open_nodes().count() == disabled + waiting;
-        let has_other_work = !progress.scope.is_empty() || progress.hold.is_some();
+        let has_other_work =
+            !progress.scope.is_empty() || progress.hold.is_some() || progress.has_debts();
         if progress.is_finished() || !are_all || has_other_work {
             return None;
         }

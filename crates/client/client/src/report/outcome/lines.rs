@@ -363,6 +363,8 @@ fn offer(run: &JobRun<'_>, ending: &Ending<'_>) -> Vec<String> {
     };
     let purpose = if has_results_to_fetch(job.progress()) {
         "To ask for the missing results and reach any remaining nodes, without repeating a run"
+    } else if job.progress().has_debts() {
+        "To finish the playbook, with the checks and final steps that it still owes"
     } else {
         "To reach the missed nodes later without repeating the action on the others"
     };

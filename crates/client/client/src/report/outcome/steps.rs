@@ -57,6 +57,14 @@ pub(crate) fn steps(
     lines.extend(for_failed_nodes(name, progress));
     lines.extend(for_other_asked_nodes(name, progress));
     lines.extend(for_regions(name, progress, detail));
+    if detail == Detail::All {
+        lines.extend(progress.owed_checks().into_iter().take(REGIONS_MAX).map(|region| {
+            format!(
+                "To continue without the check of {region}, and without its remaining nodes: antiphon jobs dismiss {name} --region {}",
+                quoted(region)
+            )
+        }));
+    }
     if detail == Detail::All && progress.count(State::is_waiting) > 0 {
         lines.push(format!("To continue without a missed node: antiphon jobs dismiss {name} NODE"));
         lines.extend(has(progress, State::Absent).then(|| {
@@ -283,6 +291,7 @@ fn can_wait(progress: &Progress) -> bool {
     let has_task = progress.in_state(State::Running).any(|node| progress.tasks.of(node).is_some());
     may_return
         || has_task
+        || progress.has_debts()
         || has_results_to_fetch(progress)
         || progress.count(State::is_waiting) > 0
 }

@@ -51,11 +51,6 @@ pub fn page(report: &Report) -> String {
                 (problems(report))
                 (groups("Left in the middle of their steps", &report.midway_groups()))
                 (groups("Undone early", &report.undone_groups()))
-                (groups("Not checked", &report.unchecked_groups()))
-                @if !report.skipped_local_steps.is_empty() {
-                    h2 { "Skipped because of the stop" }
-                    p { (report.skipped_local_steps.join(", ")) }
-                }
                 @if !report.in_effect.is_empty() {
                     h2 { "Still in effect while the run is paused" }
                     table {

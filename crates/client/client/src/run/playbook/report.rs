@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use antiphon_playbook::journal::{JournalError, Record, replay};
 use antiphon_playbook::{
-    Action, Answer, AskId, Asked, Event, HERE, Left, Midway, Name, NodeProgress, Playbook, Purpose,
-    Revision, Verdict,
+    Action, Answer, AskId, Asked, Debts, Event, HERE, Left, Midway, Name, NodeProgress, Playbook,
+    Purpose, Revision, Verdict, is_already_so_refusal,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -106,12 +106,15 @@ pub struct Report {
     /// The progress of each node that has got a step.
     #[serde(skip)]
     pub(crate) progress: BTreeMap<Name, NodeProgress>,
-    /// The nodes that are done although their check has not run, by region.
+    /// The nodes that a failed check or final step keeps from being done.
     #[serde(skip)]
-    pub(crate) done_without_check: BTreeMap<Name, Vec<Name>>,
-    /// The programs and webhooks that a stop has skipped after the nodes' last step.
+    pub(crate) unverified: BTreeSet<Name>,
+    /// The debts that the run leaves to its job.
     #[serde(skip)]
-    pub(crate) skipped_local_steps: Vec<String>,
+    pub(crate) debts: Debts,
+    /// True if the run has worked on the debts of an earlier one.
+    #[serde(skip)]
+    pub(crate) has_worked_on_debts: bool,
     /// The step that each failed node has failed.
     #[serde(skip)]
     pub(crate) failed_steps: BTreeMap<Name, Name>,
@@ -268,8 +271,9 @@ impl Report {
             was_stopped: replayed.run.is_stopping(),
             in_effect: in_effect.map(|(step, nodes)| StepInEffect { step, nodes }).collect(),
             progress: replayed.run.node_progress(),
-            done_without_check: replayed.run.done_without_check(),
-            skipped_local_steps: replayed.run.skipped_local_steps().to_vec(),
+            unverified: replayed.run.unverified().clone(),
+            debts: replayed.run.debts(),
+            has_worked_on_debts: replayed.run.has_worked_on_debts(),
             failed_steps: replayed.run.failed_steps().clone(),
             failed_by_region,
             unconfirmed,
@@ -371,11 +375,8 @@ impl Answered {
         outputs.map(|outputs| LastLines::of(node, outputs)).unwrap_or_default()
     }
 
-    /// Returns true for a refusal that ends like "Already disabled" or "is already running".
     fn is_already_so(&self) -> bool {
-        let word = self.message.split_whitespace().nth_back(1);
-        self.status.is_some_and(|status| status != 0)
-            && word.is_some_and(|word| word.eq_ignore_ascii_case("already"))
+        self.status.is_some_and(|status| is_already_so_refusal(status, &self.message))
     }
 }
 

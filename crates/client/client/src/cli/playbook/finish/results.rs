@@ -6,11 +6,14 @@ use antiphon_playbook::{HERE, NodeProgress, Steps};
 use antiphon_wire::Identity;
 
 use crate::environment::program::without_standard_output;
-use crate::job::{NodeResult, Remark, State};
+use crate::job::{NodeResult, Remark, RunEnd, State};
 use crate::replies::puppet_run::FailureDetails;
 use crate::run::playbook;
 use crate::run::playbook::{Answered, Playbook, Purpose, Report, Work};
 use crate::run::tasks::UNREPORTED;
+
+/// The message of a node that a check or a final step keeps from being done.
+const UNVERIFIED: &str = "it has passed its steps, but a check after them has failed";
 
 /// The results of the nodes of a run that has ended.
 pub(super) struct Results<'a> {
@@ -120,6 +123,9 @@ impl<'a> Results<'a> {
             if self.skipped.contains(node) {
                 return State::Missed.into();
             }
+            if self.report.unverified.contains(node) {
+                return NodeResult::new(State::Passed, UNVERIFIED);
+            }
             // In a good run, conditions have skipped all its steps, as they would in a later run.
             return if self.is_good() { State::Done } else { State::Missed }.into();
         };
@@ -143,12 +149,12 @@ impl<'a> Results<'a> {
             } else {
                 State::Done.into()
             }
+        } else if progress != Some(&NodeProgress::Partial) && self.report.unverified.contains(node)
+        {
+            NodeResult::new(State::Passed, UNVERIFIED)
         } else if progress.is_none() {
             // The node has got only hooks.
             State::Missed.into()
-        } else if progress == Some(&NodeProgress::Unverified) {
-            let message = "it has passed its steps, but a check after them has failed";
-            NodeResult::new(State::Passed, message)
         } else if asked.has_undone {
             NodeResult::new(State::Undone, asked.describe_undo())
         } else {
@@ -157,10 +163,16 @@ impl<'a> Results<'a> {
         }
     }
 
+    pub(super) fn run_end(&self) -> RunEnd {
+        let Report { failed, unverified, debts, .. } = self.report;
+        let unverified = failed.keys().chain(unverified).filter_map(|node| node.parse().ok());
+        RunEnd { to_blame: self.to_blame(), unverified: unverified.collect(), debts: debts.clone() }
+    }
+
     /// Returns the nodes because of which the job is held, which may be none. Returns `None` if the run
-    /// has succeeded, or has asked no node.
-    pub(super) fn to_blame(&self) -> Option<BTreeSet<Identity>> {
-        if self.is_good() || !self.report.asked_nodes() {
+    /// has succeeded, or has neither asked a node nor worked on a debt.
+    fn to_blame(&self) -> Option<BTreeSet<Identity>> {
+        if self.is_good() || !(self.report.asked_nodes() || self.report.has_worked_on_debts) {
             return None;
         }
         let has_failed = |node: &str| {

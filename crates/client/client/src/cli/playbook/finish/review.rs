@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use antiphon_playbook::HERE;
 
+use super::open_report;
 use super::results::Results;
 use crate::cli::playbook::resume::{report, stored_playbook};
 use crate::environment::Environment;
@@ -64,7 +65,14 @@ pub(super) fn review(progress: &Progress, store: &Store) -> Review {
         nodes: steps.iter().filter_map(|(_, node)| node.parse().ok()).collect(),
         on_this_host: steps.iter().any(|(_, node)| &**node == HERE),
     });
+    // A run that only pays debts reserves no node, so no retry or dismissal of one would end it.
+    let mut abandoned = Vec::new();
+    if progress.counts().silent == 0 {
+        abandoned
+            .extend(progress.runs.iter().filter(|it| open_report(it, store).is_none()).cloned());
+    }
     Review {
+        abandoned,
         undone: undone.into_iter().cloned().collect(),
         runs: runs.filter(|run| !progress.undos.open.contains(run)).collect(),
     }

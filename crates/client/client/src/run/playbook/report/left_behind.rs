@@ -48,15 +48,6 @@ impl Report {
         undone.filter_map(group).collect()
     }
 
-    /// Returns the nodes that are done, although the run has ended before their check.
-    pub(crate) fn unchecked_groups(&self) -> Vec<NodeGroup> {
-        let regions = self.done_without_check.iter().filter(|_| self.state == State::Failed);
-        let group = |(region, nodes): (&Name, &Vec<Name>)| {
-            NodeGroup::new(format!("done without the check of {region}"), nodes)
-        };
-        regions.filter_map(group).collect()
-    }
-
     /// Returns false if no node can be left midway. A good run has only failed ones, which have their own list.
     fn has_ended_early(&self) -> bool {
         let is_early = match self.state {
