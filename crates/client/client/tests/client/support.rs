@@ -222,6 +222,12 @@ pub(crate) async fn run_command(
         Command::Playbook(PlaybookCommand::Run(run)) => {
             result_of(Box::pin(run.run_with(client, &mut console, environment)).await)
         }
+        Command::Playbook(PlaybookCommand::Resume(resume)) => {
+            result_of(Box::pin(resume.run_with(client, &mut console, environment)).await)
+        }
+        Command::Playbook(PlaybookCommand::Undo(undo)) => {
+            result_of(Box::pin(undo.run_with(client, &mut console, environment)).await)
+        }
         Command::Playbook(other) => result_of(other.run(&mut console, environment).await),
     };
     Ended { result, out: out.text(), err: err.text() }

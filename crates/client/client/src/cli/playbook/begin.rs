@@ -204,13 +204,13 @@ impl RunPlaybookArgs {
             return Err(PlaybookError::NobodyToAsk { step });
         }
         let store = Store::of(environment)?;
-        let lock = prepared.playbook.lock.as_deref().map(|lock| store.lock(lock)).transpose()?;
+        let lock = take_lock(&prepared.playbook, None, &store)?;
         Ok(Ready { prepared, screen, store, lock })
     }
 
     async fn on_nodes(
         &self,
-        Ready { prepared, mut screen, store, lock }: Ready,
+        Ready { prepared, mut screen, store, mut lock }: Ready,
         session: &mut Session<'_>,
         environment: &Environment,
     ) -> Result<Exit, PlaybookError> {
@@ -271,6 +271,9 @@ impl RunPlaybookArgs {
         omitted.job_file = job.path().map(|path| environment.folder.join(path));
         omitted.is_reversal = job.has_origin();
         omitted.is_job_named = job.is_named_by_job_option();
+        if let Some(lock) = &mut lock {
+            lock.give_to(&begun.setup.id)?;
+        }
         finish::reserve(&mut job, &prepared.playbook, &begun, session.client).await?;
         let folder = store.create_with(&begun, &omitted, &prepared.text).inspect_err(|_| {
             let end = RunEnd { debts: begun.setup.debts.clone(), ..RunEnd::default() };
@@ -296,6 +299,16 @@ impl RunPlaybookArgs {
         }
         Ok(if report.skipped.is_empty() { Verdict::Good } else { Verdict::Partial })
     }
+}
+
+/// Takes the lock of a playbook, if it has one. `own_run` is the run that the command takes over.
+pub(super) fn take_lock(
+    playbook: &Playbook,
+    own_run: Option<&str>,
+    store: &Store,
+) -> Result<Option<Lock>, StoreError> {
+    let is_kept_by = |run: &str| own_run != Some(run) && finish::open_report(run, store).is_some();
+    playbook.lock.as_deref().map(|lock| store.lock(lock, is_kept_by)).transpose()
 }
 
 /// Ends a command whose search for nodes has failed.

@@ -157,7 +157,11 @@ impl PlaybookError {
             Self::Drive { .. } | Self::Unreached { .. } | Self::Unchecked { .. } => {
                 Verdict::Partial
             }
-            Self::Store(StoreError::Running { .. } | StoreError::Locked { .. }) => Verdict::Partial,
+            Self::Store(
+                StoreError::Running { .. }
+                | StoreError::Locked { .. }
+                | StoreError::LockKept { .. },
+            ) => Verdict::Partial,
             Self::Read { .. }
             | Self::Wrong { .. }
             | Self::Inputs(_)

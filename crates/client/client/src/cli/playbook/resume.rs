@@ -1,18 +1,22 @@
 //! `antiphon playbook resume`, `undo` and `stop`.
 
+use std::process::ExitCode;
+
 use antiphon_errors::Exit;
+use antiphon_playbook::Revision;
 use clap::{Args, ValueEnum};
 
-use super::begin::Running;
+use super::begin::{Running, take_lock};
 use super::screen::Screen;
 use super::{PlaybookError, TasksFromArgs, finish, pairs};
 use crate::cli::console::Console;
 use crate::cli::session::Session;
 use crate::cli::{ConnectArgs, FormatArgs, Verdict, client};
+use crate::connection::client::Client;
 use crate::environment::Environment;
 use crate::job::Job;
 use crate::run::playbook::{
-    Begun, Decision, Driver, Event, Folder, Playbook, Report, State, Store, StoreError, Way,
+    Begun, Decision, Driver, Event, Folder, Lock, Playbook, Report, State, Store, StoreError, Way,
     find_inputs,
 };
 
@@ -69,7 +73,41 @@ enum TakeoverPurpose {
     Undo,
 }
 
+/// A stored run that may be taken over as soon as the broker is reached.
+struct Takeover {
+    purpose: TakeoverPurpose,
+    /// The run, without its job and its source of tasks.
+    run: Running,
+    /// True if it has ended, and only its failed undos are repeated.
+    has_ended: bool,
+    lock: Option<Lock>,
+}
+
 impl ResumeArgs {
+    /// Runs the command with an existing client, and returns its exit code.
+    pub async fn run_with(
+        &self,
+        client: &mut Client,
+        console: &mut Console,
+        environment: &Environment,
+    ) -> ExitCode {
+        self.take_over_with(TakeoverPurpose::GoOn, &mut Session::new(client, console), environment)
+            .await
+    }
+
+    async fn take_over_with(
+        &self,
+        purpose: TakeoverPurpose,
+        session: &mut Session<'_>,
+        environment: &Environment,
+    ) -> ExitCode {
+        let result = match self.prepare(purpose, environment) {
+            Ok(takeover) => Box::pin(self.drive(takeover, session, environment)).await,
+            Err(error) => Err(error),
+        };
+        super::end(result, session.console)
+    }
+
     pub(super) async fn resume(
         self,
         console: &mut Console,
@@ -84,6 +122,20 @@ impl ResumeArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Exit, PlaybookError> {
+        let takeover = self.prepare(purpose, environment)?;
+        let mut client = client(&connect(&takeover.run.begun.way), console, environment).await?;
+        let session = &mut Session::new(&mut client, console);
+        let result = Box::pin(self.drive(takeover, session, environment)).await;
+        client.close().await;
+        result
+    }
+
+    /// Finds the run, makes the checks that need no broker, and takes the playbook's lock.
+    fn prepare(
+        &self,
+        purpose: TakeoverPurpose,
+        environment: &Environment,
+    ) -> Result<Takeover, PlaybookError> {
         let store = Store::of(environment)?;
         // The name of a run contains no `=`. So the first argument may already be an input.
         let (name, more) = match &self.run {
@@ -93,7 +145,7 @@ impl ResumeArgs {
         let (folder, begun) = store.find(name)?;
         let playbook = stored_playbook(&folder)?;
         let report = report(&folder, &begun, &playbook)?;
-        let done = match (purpose, report.state, report.left.is_empty()) {
+        let has_ended = match (purpose, report.state, report.left.is_empty()) {
             (_, State::Running, _) => {
                 return Err(StoreError::Running { run: folder.id.clone() }.into());
             }
@@ -108,36 +160,47 @@ impl ResumeArgs {
         };
         let words: Vec<_> = more.into_iter().chain(self.inputs.iter().cloned()).collect();
         let inputs = secrets(&playbook, &begun, &words, environment)?;
-        let lock = playbook.lock.as_deref().map(|lock| store.lock(lock)).transpose()?;
-        let mut client = client(&connect(&begun.way), console, environment).await?;
-        for step in playbook.unsafe_steps() {
-            console.warn(&format!(
+        let mut lock = take_lock(&playbook, Some(&folder.id), &store)?;
+        if let Some(lock) = &mut lock
+            && playbook.rules.revision >= Revision::V0_12
+        {
+            lock.give_to(&folder.id)?;
+        }
+        let run = Running { playbook, folder, begun, inputs, tasks: None, job: Job::default() };
+        Ok(Takeover { purpose, run, has_ended, lock })
+    }
+
+    async fn drive(
+        &self,
+        Takeover { purpose, mut run, has_ended, lock }: Takeover,
+        session: &mut Session<'_>,
+        environment: &Environment,
+    ) -> Result<Exit, PlaybookError> {
+        for step in run.playbook.unsafe_steps() {
+            session.console.warn(&format!(
                 "step {:?} in line {}: its script with ${{error}} or ${{failed}} is not run, because a shell would run text from nodes",
                 step.name, step.line
             ));
         }
-        let mut screen = Screen::new(self.yes, self.format, console);
-        screen.begin(&begun);
+        let mut screen = Screen::new(self.yes, self.format, session.console);
+        screen.begin(&run.begun);
         let decision = self.after_crash.map(|word| match word {
             AfterCrashArg::Again => Decision::Again,
             AfterCrashArg::Skip => Decision::Skip,
         });
-        let tasks =
-            TasksFromArgs { server: begun.way.server.clone(), modules: begun.way.modules.clone() };
-        let tasks = tasks.source(&playbook, &client.config, environment).await?;
+        let Way { server, modules, .. } = run.begun.way.clone();
+        let tasks = TasksFromArgs { server, modules };
+        run.tasks = tasks.source(&run.playbook, &session.client.config, environment).await?;
+        let omitted = run.folder.omitted()?;
         // A run that has ended has released its remaining nodes, and later runs may have asked them.
-        let omitted = folder.omitted()?;
-        let job = if done { Job::default() } else { finish::reopen(&omitted, &begun, console)? };
-        // Another run of the same job has failed since this one was interrupted.
-        if job.progress().hold.is_some() && purpose == TakeoverPurpose::GoOn {
-            let session = &mut Session::new(&mut client, console);
-            let exit = finish::conclude_without_run(job, Ok(Verdict::Partial), session);
-            client.close().await;
-            return exit;
+        if !has_ended {
+            run.job = finish::reopen(&omitted, &run.begun, session.console)?;
         }
-        let run = Running { playbook, folder, begun, inputs, tasks, job };
-        let session = &mut Session::new(&mut client, console);
-        let exit = run.drive(session, &mut screen, |taken| match (done, purpose) {
+        // Another run of the same job has failed since this one was interrupted.
+        if run.job.progress().hold.is_some() && purpose == TakeoverPurpose::GoOn {
+            return finish::conclude_without_run(run.job, Ok(Verdict::Partial), session);
+        }
+        let exit = run.drive(session, &mut screen, |taken| match (has_ended, purpose) {
             (true, _) => vec![Event::Undo],
             (false, TakeoverPurpose::GoOn) if taken.is_new => vec![Event::Started],
             (false, TakeoverPurpose::GoOn) => {
@@ -148,16 +211,26 @@ impl ResumeArgs {
             }
         });
         let exit = exit.await;
-        if done {
+        if has_ended {
             finish::note_undo(&omitted, environment);
         }
-        client.close().await;
         drop(lock);
         exit
     }
 }
 
 impl UndoArgs {
+    /// Runs the command with an existing client, and returns its exit code.
+    pub async fn run_with(
+        &self,
+        client: &mut Client,
+        console: &mut Console,
+        environment: &Environment,
+    ) -> ExitCode {
+        let session = &mut Session::new(client, console);
+        self.resume.take_over_with(TakeoverPurpose::Undo, session, environment).await
+    }
+
     pub(super) async fn undo(
         self,
         console: &mut Console,
@@ -218,7 +291,7 @@ fn pause(folder: &Folder, console: &mut Console) -> Result<Exit, PlaybookError> 
     Ok(Exit::Good)
 }
 
-fn nothing(folder: &Folder, state: &'static str) -> Result<Exit, PlaybookError> {
+fn nothing<T>(folder: &Folder, state: &'static str) -> Result<T, PlaybookError> {
     Err(PlaybookError::Nothing { run: folder.id.clone(), state })
 }
 

@@ -1,5 +1,6 @@
 //! Stores runs in `$XDG_STATE_HOME/antiphon/playbooks/<run>/`, readable only by their user.
 
+mod lock;
 mod overview;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,7 @@ use antiphon_playbook::{Name, Setup};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::lock::Lock;
 pub(crate) use self::overview::RunOverview;
 use crate::environment::Environment;
 use crate::environment::fabric::MissingRegion;
@@ -141,10 +143,6 @@ pub(crate) struct Journal {
     path: PathBuf,
 }
 
-/// A lock that is released when this value is dropped.
-#[derive(Debug)]
-pub struct Lock(#[expect(dead_code, reason = "the lock ends with the file")] File);
-
 /// The reason why a run cannot be stored or found.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
@@ -205,6 +203,16 @@ pub enum StoreError {
     Locked {
         /// The lock.
         lock: String,
+    },
+    /// A run that is paused or was killed keeps the playbook's lock.
+    #[error(
+        "run {run} has not ended, and keeps the lock {lock:?}; to continue it: antiphon playbook resume {run}; to end it instead: antiphon playbook undo {run}"
+    )]
+    LockKept {
+        /// The lock.
+        lock: String,
+        /// The run.
+        run: String,
     },
 }
 
@@ -294,19 +302,6 @@ impl Store {
     /// Returns the folder of the run with exactly this id, which may no longer exist.
     pub(crate) fn folder(&self, id: &str) -> Folder {
         Folder { path: self.runs().join(id), id: id.to_owned() }
-    }
-
-    /// Takes a lock. Other runs on this host cannot take the same lock at the same time.
-    pub fn lock(&self, name: &str) -> Result<Lock, StoreError> {
-        let folder = self.0.join("locks");
-        make_folder(&folder)?;
-        let path = folder.join(name);
-        let file = OpenOptions::new().create(true).append(true).mode(0o600).open(&path);
-        let file = file.map_err(failed("open", &path))?;
-        match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(Lock(file)),
-            Err(_) => Err(StoreError::Locked { lock: name.to_owned() }),
-        }
     }
 
     /// Removes old runs. Ignores errors, because old runs do no harm.
