@@ -79,6 +79,8 @@ pub struct Run {
     missed: BTreeSet<Name>,
     /// The nodes that a step may have changed, with the latest such step.
     touched: BTreeMap<Name, Name>,
+    /// The failures that `allow_failed` has allowed, each as a step and a node.
+    allowed_failures: BTreeSet<(String, Name)>,
     /// The nodes that had further steps when a failure or a stop request ended these.
     cut_short: BTreeSet<Name>,
     effects: Effects,
@@ -165,6 +167,7 @@ impl Run {
             failed_steps: BTreeMap::new(),
             missed: BTreeSet::new(),
             touched: BTreeMap::new(),
+            allowed_failures: BTreeSet::new(),
             cut_short: BTreeSet::new(),
             effects: Effects::default(),
             outer_steps: Vec::new(),
@@ -273,6 +276,11 @@ impl Run {
     /// Returns the step that each failed node has failed, with its outer steps.
     pub fn failed_steps(&self) -> &BTreeMap<Name, Name> {
         &self.failed_steps
+    }
+
+    /// Returns the failures that `allow_failed` has allowed, each as a step and a node.
+    pub fn allowed_failures(&self) -> &BTreeSet<(String, Name)> {
+        &self.allowed_failures
     }
 
     /// Returns true if a rollout has continued without a node on which Puppet is disabled. Unlike the

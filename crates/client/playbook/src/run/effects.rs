@@ -13,7 +13,7 @@
 //! *cover*. An undo does not cover the steps of an inner list that ended early: enabling Puppet after a rollout
 //! does not restore a node that its batch has left drained.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Name;
 
@@ -31,6 +31,8 @@ pub(super) struct NodeEffects {
     pub(super) was_retrying: bool,
     /// The steps that may have changed it and were not undone, in order.
     steps: Vec<(Name, Coverage)>,
+    /// The steps that have given it a change, whether or not that has succeeded.
+    pub(super) changes: BTreeSet<Name>,
 }
 
 /// The relation between a step and the `undo` of an earlier one.
@@ -53,8 +55,12 @@ impl Effects {
 
     /// Notes that a node has got a step, and returns its entry.
     pub(super) fn visit(&mut self, node: &Name, step: &Name) -> &mut NodeEffects {
-        let new =
-            || NodeEffects { last_step: step.clone(), was_retrying: false, steps: Vec::new() };
+        let new = || NodeEffects {
+            last_step: step.clone(),
+            was_retrying: false,
+            steps: Vec::new(),
+            changes: BTreeSet::new(),
+        };
         let effects = self.0.entry(node.clone()).or_insert_with(new);
         effects.last_step = step.clone();
         effects

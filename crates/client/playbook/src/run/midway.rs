@@ -90,7 +90,7 @@ impl Run {
     }
 
     /// Returns the current request, unless it is an undo, or belongs to a hook or a check.
-    fn current_step(&self) -> Option<&Asking> {
+    pub(super) fn current_step(&self) -> Option<&Asking> {
         self.asking().filter(|asking| asking.purpose == Purpose::Do && self.is_in_own_steps())
     }
 

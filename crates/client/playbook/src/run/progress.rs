@@ -32,6 +32,16 @@ impl Run {
         self.effects.nodes().map(|node| (node.clone(), progress(node))).collect()
     }
 
+    /// Returns the nodes that were given a change by one of the playbook's own steps. A step outside its rollouts
+    /// no longer counts once it is undone.
+    pub fn changed_nodes(&self) -> BTreeSet<Name> {
+        let has_changes =
+            |node: &&Name| self.effects.of(node).is_some_and(|it| !it.changes.is_empty());
+        let current = self.current_step().filter(|asking| asking.step.may_change());
+        let at_work = current.into_iter().flat_map(Asking::concerned).filter(|it| &***it != HERE);
+        self.effects.nodes().filter(has_changes).chain(at_work).cloned().collect()
+    }
+
     /// Returns the nodes that a failed check or final step keeps from being done. That includes nodes whose steps
     /// an earlier run has executed.
     pub fn unverified(&self) -> &BTreeSet<Name> {
@@ -59,6 +69,9 @@ impl Run {
                 asking.not_retried.contains(node) || asking.not_retried.contains(HERE);
             if has_effect && !asking.unchanged.contains(node) {
                 effects.add(&step);
+                if !asking.disabled.contains(node) && !asking.already_so.contains(node) {
+                    effects.changes.insert(step.clone());
+                }
             }
         }
         if has_effect && !self.is_in_rollout() {
@@ -108,6 +121,8 @@ impl Run {
                 nodes.extend_from_slice(own.unwrap_or(&list.nodes));
             }
         }
+        // Such a step, which disables Puppet for example, prepares all nodes for a rollout that may never reach them.
+        let is_preparation = self.playbook.has_rollout() && !self.is_in_rollout();
         for node in &nodes {
             let is_early = self.has_left_early(node);
             let Some(effects) = self.effects.of_mut(node) else { continue };
@@ -115,6 +130,9 @@ impl Run {
                 effects.cover_from(&asking.path);
             }
             effects.remove(&asking.path);
+            if is_preparation {
+                effects.changes.remove(asking.path.as_str());
+            }
         }
         self.outer_steps.retain(|(step, _)| *step != asking.path);
     }

@@ -225,7 +225,11 @@ impl Run {
                 self.has_passed_over_disabled_nodes |= !disabled.is_empty();
                 failure
             }
-            None => (bad.len() > step.allow_failed.of(*total)).then(|| failure(path, bad, *total)),
+            None if bad.len() > step.allow_failed.of(*total) => Some(failure(path, bad, *total)),
+            None => {
+                self.allowed_failures.extend(bad.keys().map(|node| (path.clone(), node.clone())));
+                None
+            }
         };
         if own && failure.is_some() {
             self.note_failed_step(asking);

@@ -227,7 +227,7 @@ fn summary(text: &mut String, report: &Report) {
             writeln!(text, "  to try this again: antiphon playbook undo {run}").ok();
         }
         State::Good | State::Failed | State::Nobody => {
-            if let Some(line) = lack_of_effect(report) {
+            if let Some(line) = report.lack_of_effect() {
                 writeln!(text, "  {line}").ok();
             }
         }
@@ -267,18 +267,6 @@ fn failures(text: &mut String, report: &Report) {
     }
     if report.failed.len() > NAMED {
         writeln!(text, "    and {} more", report.failed.len() - NAMED).ok();
-    }
-}
-
-/// Returns the last line of an ended run that has achieved nothing, which it may do without failing.
-fn lack_of_effect(report: &Report) -> Option<&'static str> {
-    let nodes: usize = report.regions.values().sum();
-    if !report.asked_nodes() {
-        Some("no node was changed, because no requests were made to nodes")
-    } else if report.changed_no_node() {
-        Some("no node was changed")
-    } else {
-        (report.failed.len() == nodes).then_some("no node passed all its steps")
     }
 }
 

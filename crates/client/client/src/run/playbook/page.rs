@@ -4,10 +4,9 @@
 //! lines of it that a job keeps too.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use antiphon_playbook::{HERE, Name, Purpose, url_forms};
+use antiphon_playbook::{HERE, Name, NodeProgress, Purpose, url_forms};
 use maud::{DOCTYPE, Html, html};
 use regex::Regex;
 use serde_json::Value;
@@ -47,6 +46,7 @@ pub fn page(report: &Report) -> String {
                     tr { th { "duration" } td { (took(report.took_ms)) } }
                 }
                 @if let Some(error) = &report.error { p.error { (without_quoted_output(error)) } }
+                @if let Some(line) = report.lack_of_effect() { p { strong { (line) } } }
                 @if !report.regions.is_empty() { (regions(report)) }
                 (problems(report))
                 (groups("Left in the middle of their steps", &report.midway_groups()))
@@ -76,46 +76,44 @@ fn groups(heading: &str, groups: &[NodeGroup]) -> Html {
     }
 }
 
+/// Returns the table of regions. A bar is green for the changed nodes that have passed all their steps.
 fn regions(report: &Report) -> Html {
-    let reached = reached(report);
     let count = |region: &Name, is_wanted: &dyn Fn(&Name) -> bool| {
-        reached.iter().filter(|(node, of)| **of == Some(region) && is_wanted(node)).count()
+        report.node_regions.iter().filter(|(node, of)| *of == region && is_wanted(node)).count()
+    };
+    let is_good = |node: &Name| {
+        report.changed.contains(node)
+            && !report.failed.contains_key(node)
+            && report.progress.get(node) == Some(&NodeProgress::Complete)
     };
     html! {
         h2 { "Regions" }
         table {
-            tr { th { "region" } th.n { "nodes" } th.n { "reached" } th.n { "failed" } th {} }
+            tr { th { "region" } th.n { "nodes" } th.n { "given a change" } th.n { "failed" } th {} }
             @for (region, nodes) in &report.regions {
-                @let reached = count(region, &|_| true);
-                @let good = count(region, &|node| !report.failed.contains_key(node));
-                @let failed = report.failed_by_region.get(region).copied().unwrap_or_default();
+                @let changed = count(region, &|node| report.changed.contains(node));
+                @let failed = count(region, &|node| report.failed.contains_key(node));
                 tr {
-                    td { (region) } td.n { (nodes) } td.n { (reached) } td.n { (failed) }
-                    td { (bar(good, failed, *nodes)) }
+                    td { (region) } td.n { (nodes) } td.n { (changed) } td.n { (failed) }
+                    td { (bar(count(region, &is_good), failed, *nodes)) }
                 }
             }
         }
     }
 }
 
-/// Returns the nodes that were to be changed, with their regions. These are the nodes of nested
-/// steps, or of all steps if none is nested.
-fn reached(report: &Report) -> BTreeMap<&Name, Option<&Name>> {
-    let is_inside = |request: &&Requested| {
-        request.purpose == Purpose::Do
-            && request.step.contains(" / ")
-            && !request.step.starts_with("check ")
-    };
-    let any = report.requests.iter().any(|request| is_inside(&request));
-    let requests = report.requests.iter().filter(|request| !any || is_inside(request));
-    let nodes = requests.flat_map(|request| &request.nodes);
-    nodes.map(|(node, answered)| (node, answered.region.as_ref())).collect()
+/// Returns the mark for a failure that `allow_failed` has allowed, and nothing for any other.
+fn allowance(step: &str, node: &Name, report: &Report) -> &'static str {
+    let is_allowed = report.allowed_failures.contains(&(step.to_owned(), node.clone()));
+    if is_allowed { " (allowed by allow_failed)" } else { "" }
 }
 
 fn problems(report: &Report) -> Html {
     let last_lines = report.last_lines();
-    let reason = |node: &str, why: &str| {
-        last_lines.get(node).cloned().unwrap_or_default().stored_with(&without_quoted_output(why))
+    let reason = |node: &Name, why: &str| {
+        let lines = last_lines.get(&**node).cloned().unwrap_or_default();
+        let mark = report.failed_steps.get(node).map(|step| allowance(step, node, report));
+        lines.stored_with(&without_quoted_output(why)) + mark.unwrap_or_default()
     };
     html! {
         @if !report.failed.is_empty() {
@@ -169,7 +167,7 @@ fn requested(request: &Requested, report: &Report) -> Html {
             p { code { (without_output_of_error(&request.request, report)) } }
             table {
                 @for (node, answered) in request.nodes.iter().take(NODES_MAX) {
-                    (answer(name(node), answered, report))
+                    (answer(node, answered, request, report))
                 }
                 @if all > NODES_MAX { tr { td colspan="4" { "and " (all - NODES_MAX) " more" } } }
             }
@@ -177,7 +175,7 @@ fn requested(request: &Requested, report: &Report) -> Html {
     }
 }
 
-fn answer(node: &str, answered: &Answered, report: &Report) -> Html {
+fn answer(node: &Name, answered: &Answered, request: &Requested, report: &Report) -> Html {
     let region = answered.region.as_deref().unwrap_or_default();
     let text = match (answered.status, &answered.failure, answered.message.as_str()) {
         (None, ..) => "no answer".to_owned(),
@@ -190,8 +188,10 @@ fn answer(node: &str, answered: &Answered, report: &Report) -> Html {
     };
     let text = without_output_of_error(&text, report);
     let class = if answered.is_good() { "good" } else { "bad" };
+    let is_failed_step = !answered.is_good() && request.purpose == Purpose::Do;
+    let mark = if is_failed_step { allowance(&request.step, node, report) } else { "" };
     let at = answered.at_ms.map(took).unwrap_or_default();
-    html! { tr class=(class) { td { (node) } td { (region) } td { (at) } td { (text) } } }
+    html! { tr class=(class) { td { (name(node)) } td { (region) } td { (at) } td { (text) (mark) } } }
 }
 
 /// Returns a text without the output that a hook has got through `${error}`.

@@ -118,9 +118,15 @@ pub struct Report {
     /// The step that each failed node has failed.
     #[serde(skip)]
     pub(crate) failed_steps: BTreeMap<Name, Name>,
-    /// The number of failed nodes in each region that has any.
+    /// The failures that `allow_failed` has allowed, each as a step and a node.
     #[serde(skip)]
-    pub(crate) failed_by_region: BTreeMap<Name, usize>,
+    pub(crate) allowed_failures: BTreeSet<(String, Name)>,
+    /// The nodes that were given a change.
+    #[serde(skip)]
+    pub(crate) changed: BTreeSet<Name>,
+    /// The region of each node.
+    #[serde(skip)]
+    pub(crate) node_regions: BTreeMap<Name, Name>,
     /// Those of the skipped nodes that went offline during the run.
     #[serde(skip)]
     pub(crate) went_offline: BTreeSet<Name>,
@@ -232,7 +238,6 @@ impl Report {
         let next = (!replayed.run.is_done()).then(|| replayed.run.position());
         let fleet = &begun.setup.fleet;
         let regions = count_each(fleet.regions.values());
-        let failed_by_region = count_each(outcome.failed.keys().filter_map(|it| fleet.region(it)));
         let paused = replayed.run.is_paused();
         let in_effect = replayed.run.outer_steps_in_effect().iter().filter(|_| paused).cloned();
         let events = replayed.actions.iter().filter_map(|(at, action)| match action {
@@ -275,7 +280,9 @@ impl Report {
             debts: replayed.run.debts(),
             has_worked_on_debts: replayed.run.has_worked_on_debts(),
             failed_steps: replayed.run.failed_steps().clone(),
-            failed_by_region,
+            allowed_failures: replayed.run.allowed_failures().clone(),
+            changed: replayed.run.changed_nodes(),
+            node_regions: fleet.regions.clone(),
             unconfirmed,
             went_offline,
         })

@@ -48,6 +48,21 @@ impl Report {
         undone.filter_map(group).collect()
     }
 
+    /// Returns the line for an ended run that has achieved nothing, which it may do without failing.
+    pub(crate) fn lack_of_effect(&self) -> Option<&'static str> {
+        if matches!(self.state, State::Running | State::Interrupted) {
+            None
+        } else if !self.asked_nodes() {
+            Some("no node was changed, because no requests were made to nodes")
+        } else if self.changed_no_node() {
+            Some("no node was changed")
+        } else if self.failed.len() == self.node_regions.len() {
+            Some("no node passed all its steps")
+        } else {
+            None
+        }
+    }
+
     /// Returns false if no node can be left midway. A good run has only failed ones, which have their own list.
     fn has_ended_early(&self) -> bool {
         let is_early = match self.state {
