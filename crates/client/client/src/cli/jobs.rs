@@ -20,7 +20,7 @@ pub(crate) use retry::RetryArgs;
 use text::Notices;
 
 use super::options::UnusedLabArgs;
-use super::playbook::{holds_nodes, review_content, review_job};
+use super::playbook::{holds_nodes, review_content, review_job, show_interrupted_runs};
 use super::{CommandError, FormatArgs, Verdict, conclude};
 use crate::cli::console::Console;
 use crate::environment::Environment;

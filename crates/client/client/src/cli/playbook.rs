@@ -26,7 +26,7 @@ use clap::{Args, Subcommand};
 
 pub(crate) use begin::RunPlaybookArgs;
 use error::PlaybookError;
-pub(super) use finish::{holds_nodes, review_content, review_job};
+pub(super) use finish::{holds_nodes, review_content, review_job, show_interrupted_runs};
 pub use plan::PlanDocument;
 pub(crate) use plan::{CheckArgs, PlanArgs};
 pub(crate) use resume::{ResumeArgs, StopArgs, UndoArgs};

@@ -106,12 +106,14 @@ impl<'a> CacheEntry<'a> {
         let Stored { version, mut overview, breakdown } =
             serde_json::from_slice(&fs::read(&self.path).ok()?).ok()?;
         overview.summary.restore(self.job_file, breakdown);
-        (version == self.version).then_some(overview)
+        // Earlier releases have also stored the overviews of jobs with an interrupted run.
+        (version == self.version && overview.runs.is_empty()).then_some(overview)
     }
 
     /// Stores the overview, unless it also depends on the journals of playbooks.
     pub(super) fn write(&self, progress: &Progress) {
-        if !progress.undos.open.is_empty() || !progress.undos.unreviewed.is_empty() {
+        let has_undos = !progress.undos.open.is_empty() || !progress.undos.unreviewed.is_empty();
+        if has_undos || !progress.runs.is_empty() {
             return;
         }
         let overview = Overview::new(self.job_file, progress);

@@ -31,6 +31,8 @@ pub(crate) enum Remark {
     PuppetLocked,
     /// The action of the job of `--from-job` may have followed that of this job.
     Overtaken,
+    /// An interrupted run has reserved a node, and has not changed it. This is shown, but never stored.
+    Untouched,
 }
 
 impl Remark {

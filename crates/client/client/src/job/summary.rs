@@ -1,6 +1,7 @@
 //! The state of a job in documents and messages.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
 use std::path::Path;
 
 use antiphon_output::human;
@@ -66,6 +67,11 @@ pub struct JobSummary {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("$comment" = "since 0.12.0"))]
     pub owed_steps: Vec<String>,
+    /// The number of the missed nodes that an interrupted run of a playbook has reserved, and has not changed. Left
+    /// out if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "usize", extend("$comment" = "since 0.12.0"))]
+    pub untouched: Option<NonZeroUsize>,
     #[serde(skip)]
     breakdown: Breakdown,
 }
@@ -132,6 +138,7 @@ impl JobSummary {
             without_gateway: progress.is_blind,
             held_by: progress.hold.as_ref().filter(|_| !finished).map(|hold| hold.run.clone()),
             owed_checks: progress.owed_checks().into_iter().map(str::to_owned).collect(),
+            untouched: NonZeroUsize::new(progress.untouched().count()),
             owed_steps: progress.owed_steps().to_vec(),
         }
     }
@@ -169,8 +176,10 @@ impl JobSummary {
     /// of hosts with steps left to undo, so that a daily check still reports it.
     pub(crate) fn left(&self) -> String {
         let mut parts = self.troubled_nodes();
+        let untouched = self.untouched.map_or(0, NonZeroUsize::get);
         parts.extend(with_numbers([
-            (self.counts.missed - self.may_not_match, "missed"),
+            (untouched, "untouched"),
+            (self.counts.missed - self.may_not_match - untouched, "missed"),
             (self.may_not_match, "missed that may not match"),
         ]));
         let regions = &self.breakdown.open_regions;
@@ -183,6 +192,9 @@ impl JobSummary {
         let not_undone = self.not_undone + usize::from(self.breakdown.has_local_undo);
         if parts.is_empty() && not_undone > 0 {
             parts.push(format!("{not_undone} not undone"));
+        }
+        if parts.is_empty() && !self.finished {
+            parts.push("the end of a run".to_owned());
         }
         if parts.is_empty() { "nothing".to_owned() } else { parts.join(", ") }
     }

@@ -175,11 +175,13 @@ impl Ending<'_> {
         let is_braked =
             job.excess_failures().is_some() || job.is_at_limit() || progress.hold.is_some();
         (is_braked && progress.needs_search())
+            || !progress.runs.is_empty()
             || job.has_pending_nodes()
             || self.options.is_interrupted
     }
 
-    /// Returns true if failures keep the command from asking further nodes, by `--stop-at` or a hold.
+    /// Returns true if failures keep the command from asking further nodes, by `--stop-at` or a hold, or if
+    /// an interrupted run does.
     fn is_stopped(&self) -> bool {
         let JobUse::Run(JobRun { job, .. }) = &self.job else { return false };
         let progress = job.progress();
@@ -188,6 +190,7 @@ impl Ending<'_> {
             job.has_pending_nodes() || (job.has_earlier_runs() && progress.needs_search());
         (job.excess_failures().is_some() && has_more)
             || (progress.hold.is_some() && !progress.is_finished())
+            || !progress.runs.is_empty()
     }
 
     /// Returns true if the command works on the file of a named job, which needs a person's decision.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{Action, Frame, News, Purpose, Run};
-use crate::{BATCH_NODES, BATCH_STARTED, Name, Step};
+use crate::{BATCH_NODES, BATCH_STARTED, Name, Revision, Step};
 
 /// The reason why a node fails a step that would get its name.
 const UNSAFE_NAME: &str = "a program could misread its name, which must have only letters, digits and .-_, and must not begin with -";
@@ -39,6 +39,14 @@ impl Run {
             [Frame::Rolling(rolling), Frame::List(list)] if list.is_batch => Some(&rolling.batch),
             _ => None,
         })
+    }
+
+    /// Returns the node of a batch of one, for the log. The logs of earlier releases stay as they were.
+    pub(super) fn only_node_of_batch(&self) -> Option<Name> {
+        match self.current_batch()?.nodes.as_slice() {
+            [node] if self.setup.rules.revision >= Revision::V0_12 => Some(node.clone()),
+            _ => None,
+        }
     }
 
     /// Returns the part of the current batch that a step gets. Returns `None` if the step must not run,
@@ -97,6 +105,7 @@ impl Run {
         out.push(Action::Tell(News::StepEnded {
             step: path.to_owned(),
             purpose: Purpose::Do,
+            batch_node: self.only_node_of_batch(),
             good: 0,
             unknown: Vec::new(),
             failed,

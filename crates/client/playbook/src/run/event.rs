@@ -223,6 +223,8 @@ pub enum News {
         step: String,
         /// The purpose: execution or undoing.
         purpose: Purpose,
+        /// The node of the step's batch, if that has only one.
+        batch_node: Option<Name>,
         /// The number of nodes where it succeeded.
         good: usize,
         /// The nodes whose result is unknown.

@@ -175,6 +175,7 @@ impl Run {
         out.push(Action::Tell(News::StepEnded {
             step: path.clone(),
             purpose: *purpose,
+            batch_node: self.only_node_of_batch(),
             good: asking.good.len(),
             unknown: unknown.clone(),
             failed: bad.clone(),

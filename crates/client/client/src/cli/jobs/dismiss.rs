@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args};
 
 use super::{
     JobArgs, end_interrupted_runs, named_nodes, open, report_hold, report_successor, report_undos,
-    some_names,
+    show_interrupted_runs, some_names,
 };
 use crate::cli::CommandError;
 use crate::cli::console::Console;
@@ -95,6 +95,7 @@ impl DismissArgs {
         }
         report_hold(&job, was_held, console);
         report_undos(&job, console);
+        show_interrupted_runs(&mut job, environment);
         report_standing(&job, console);
         drop(job);
         if self.job.format.is_document() {
@@ -146,7 +147,8 @@ fn report_standing(job: &Job, console: &mut Console) {
         console.say(&format!("  {}", leftovers.finishing_step(name)));
     }
     // Without this step, a rollout does not continue after its failed nodes have been dismissed.
-    if summary.undone + summary.passed > 0 && summary.undone == summary.counts.failed {
+    let is_unfinished = summary.undone + summary.passed > 0 && job.progress().runs.is_empty();
+    if is_unfinished && summary.undone == summary.counts.failed {
         let nodes = if summary.passed > 0 { "unfinished" } else { "undone" };
         console.say(&format!(
             "  To repeat all steps on the {nodes} nodes: antiphon jobs retry {name}"

@@ -53,7 +53,7 @@ pub(super) struct ListedJob {
     /// The time at which it was finished, RFC 3339 in UTC.
     #[schemars(extend("format" = "date-time"))]
     pub(super) finished_at: Option<String>,
-    /// The runs of a playbook that have not ended. Their nodes count as silent.
+    /// The runs of a playbook that have not ended. Their nodes count as silent while a process executes them.
     pub(super) runs: Vec<String>,
     /// The id of the process that is working on the job; null if there is none, or if the system does not
     /// name it.
@@ -112,6 +112,9 @@ struct Nodes<'a> {
     /// The done nodes whose Puppet run only looks successful, because its log was missing.
     #[schemars(extend("$comment" = "since 0.11.0"))]
     unconfirmed: Vec<&'a str>,
+    /// The missed nodes that an interrupted run of a playbook has reserved, and has not changed.
+    #[schemars(extend("$comment" = "since 0.12.0"))]
+    untouched: Vec<&'a str>,
 }
 
 /// The nodes that a job leaves out.
@@ -193,6 +196,7 @@ impl<'a> JobDocument<'a> {
             not_undone: not_undone.collect(),
             tasks: tasks.collect(),
             unconfirmed: progress.unconfirmed().map(Identity::as_str).collect(),
+            untouched: progress.untouched().map(Identity::as_str).collect(),
             disabled: progress.disabled_nodes().map(Identity::as_str).collect(),
         };
         Self { job, nodes }

@@ -1,10 +1,12 @@
 //! The output of `antiphon jobs` for people.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use antiphon_output::table::{Cell, Column, Table};
 use antiphon_output::{human, quoted, render};
+use antiphon_wire::Identity;
 
 use super::document::ListedJob;
 use crate::job::{Progress, Reason, State, Successor};
@@ -90,8 +92,13 @@ pub(super) fn details(
         properties.push(("dismissed", list(&summary.dismissed_regions)));
     }
     properties.extend([("left", left(job).into()), ("file", summary.file.as_str().into())]);
-    let mut text: String =
-        HEADINGS.iter().map(|(state, title)| nodes(progress, *state, title)).collect();
+    let untouched: BTreeSet<_> = progress.untouched().collect();
+    let mut text = String::new();
+    for (state, title) in HEADINGS {
+        let (reserved, others) = progress.in_state(state).partition(|it| untouched.contains(it));
+        text += &nodes(progress, reserved, "untouched, reserved for the interrupted run");
+        text += &nodes(progress, others, title);
+    }
     let unconfirmed = progress.unconfirmed().count();
     if unconfirmed > 0 {
         writeln!(
@@ -108,14 +115,13 @@ pub(super) fn details(
     render::table(&Table::pairs(properties), layout.screen()) + &clean(&text)
 }
 
-/// Returns the nodes in a state, grouped by their messages. Returns nothing if there are none.
-fn nodes(progress: &Progress, state: State, title: &str) -> String {
+/// Returns some nodes under a title, grouped by their messages. Returns nothing if there are none.
+fn nodes(progress: &Progress, nodes: Vec<&Identity>, title: &str) -> String {
     let mut text = String::new();
-    let count = progress.count(|own| own == state);
-    if count > 0 {
-        writeln!(text, "\n{title}: {count}").ok();
+    if !nodes.is_empty() {
+        writeln!(text, "\n{title}: {}", nodes.len()).ok();
     }
-    for (message, nodes) in progress.messages.group(progress.in_state(state)) {
+    for (message, nodes) in progress.messages.group(nodes.into_iter()) {
         for (details, nodes) in progress.details.group(nodes.into_iter()) {
             // The quotes and bars show where the text of a node ends.
             if let Some(message) = message {

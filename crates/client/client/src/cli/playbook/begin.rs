@@ -258,6 +258,7 @@ impl RunPlaybookArgs {
         let has_left_out_all = is_idle || needs_no_nodes || !found.excluded.is_empty();
         if has_left_out_all && !begun.setup.has_work() {
             let report = empty_report(prepared.playbook, &begun, omitted.clone())?;
+            finish::show_interrupted_runs(&mut job, environment);
             let report = Report { job: job.summary(), ..report };
             let result = self.print_empty(&report, session.console);
             offline::name_nodes(&found.shortfall, Reader::of(self.format), session.console);

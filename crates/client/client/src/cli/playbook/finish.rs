@@ -17,7 +17,7 @@ use serde_json::json;
 
 pub(super) use self::debts::take_over_debts;
 use self::results::Results;
-pub(in crate::cli) use self::review::{review_content, review_job};
+pub(in crate::cli) use self::review::{review_content, review_job, show_interrupted_runs};
 use super::PlaybookError;
 use super::begin::Prepared;
 use super::intent::requests_to_nodes;
@@ -185,10 +185,16 @@ pub(super) fn waits_for_run(job: &Job, playbook: &Playbook, store: &Store) -> bo
 
 /// Returns the report of a run that has not ended.
 pub(super) fn open_report(run: &str, store: &Store) -> Option<Report> {
-    let folder = store.folder(run);
-    let begun = folder.begun().ok()?;
-    let report = report(&folder, &begun, &stored_playbook(&folder).ok()?).ok()?;
+    let (_, report) = stored_run(run, store)?;
     matches!(report.state, State::Running | State::Interrupted).then_some(report)
+}
+
+/// Returns the playbook and the report of a run, or `None` if they cannot be read.
+fn stored_run(run: &str, store: &Store) -> Option<(Playbook, Report)> {
+    let folder = store.folder(run);
+    let playbook = stored_playbook(&folder).ok()?;
+    let report = report(&folder, &folder.begun().ok()?, &playbook).ok()?;
+    Some((playbook, report))
 }
 
 /// Stores the results of a run that has ended, and adds the job to its report.

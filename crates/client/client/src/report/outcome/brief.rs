@@ -213,11 +213,8 @@ fn warnings(ending: &Ending<'_>) -> Vec<String> {
         (State::Passed, "check these nodes, which completed only part of the playbook"),
     ] {
         let nodes: BTreeSet<_> = job.progress().in_state(state).map(Identity::as_str).collect();
-        // A paused or interrupted run has reserved its nodes as silent. The next step names that run.
-        let is_reserved = state == State::Silent
-            && job.is_named_by_job_option()
-            && !job.progress().runs.is_empty();
-        if !nodes.is_empty() && !is_reserved {
+        // An interrupted run may still finish these nodes. The next step names that run.
+        if !nodes.is_empty() && job.progress().runs.is_empty() {
             warnings.push(format!("warning: {text}: {}", fold(&nodes, 0, COLUMNS, rows * COLUMNS)));
         }
     }

@@ -27,8 +27,10 @@ impl Leftovers {
         let disabled = progress.disabled_nodes().count();
         let waiting = progress.count(State::is_waiting);
         let are_all = progress.open_nodes().count() == disabled + waiting;
-        let has_other_work =
-            !progress.scope.is_empty() || progress.hold.is_some() || progress.has_debts();
+        let has_other_work = !progress.scope.is_empty()
+            || progress.hold.is_some()
+            || progress.has_debts()
+            || !progress.runs.is_empty();
         if progress.is_finished() || !are_all || has_other_work {
             return None;
         }

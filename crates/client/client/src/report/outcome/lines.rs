@@ -9,8 +9,8 @@ use antiphon_output::{human, quoted};
 use antiphon_wire::Identity;
 
 use super::steps::{
-    Detail, has_results_to_fetch, hold_of, rerun_option, retry_silent_step, retry_step, steps,
-    undos,
+    Detail, has_results_to_fetch, hold_of, rerun_option, resume_step, retry_silent_step,
+    retry_step, steps, undos,
 };
 use super::{Ending, JobRun, JobUse, Leftovers, Offer, majority, offline};
 use crate::job::{Job, JobKind, Scope, State, format_rfc3339, name_of_stored};
@@ -150,7 +150,7 @@ pub(super) fn advice_on_regions(ending: &Ending<'_>) -> Option<String> {
 /// Names the nodes that stayed silent in earlier commands.
 fn silent_nodes(job: &Job) -> Option<String> {
     // A paused or interrupted run has reserved its nodes as silent. A later line names that run.
-    if job.is_named_by_job_option() && !job.progress().runs.is_empty() {
+    if !job.progress().runs.is_empty() {
         return None;
     }
     let nodes = names(job.other_nodes_in_state(State::Silent))?;
@@ -173,6 +173,10 @@ pub(super) fn unconfirmed_nodes(job: &Job) -> Option<String> {
 /// Names the other nodes that earlier commands have left open.
 fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
     let mut lines = Vec::new();
+    // The resumed run decides about its nodes, and a later line names that run.
+    if !job.progress().runs.is_empty() {
+        return lines;
+    }
     for (state, text) in [
         (State::Failed, "have failed and will not get the request again"),
         (State::Passed, "completed only part of the playbook and will not run it again"),
@@ -321,7 +325,7 @@ fn reason_to_stop(job: &Job, ending: &Ending<'_>) -> Option<String> {
     if !ending.is_stopped() {
         return None;
     }
-    reason_to_stop_at(job).or_else(|| hold_of(job))
+    reason_to_stop_at(job).or_else(|| hold_of(job)).or_else(|| resume_step(job.progress()))
 }
 
 fn reason_to_stop_at(job: &Job) -> Option<String> {
@@ -348,7 +352,8 @@ pub(super) fn file_to_offer<'a>(
         }
     };
     // If no node was asked, the same command finishes the job without any option.
-    job.path().filter(|_| is_wanted && job.progress().excludes_any())
+    let can_help = job.progress().excludes_any() && job.progress().runs.is_empty();
+    if is_wanted && can_help { job.path() } else { None }
 }
 
 /// Returns the lines that offer to finish a job without a name.

@@ -40,10 +40,9 @@ pub(crate) fn steps(
         return lines;
     }
     lines.extend(hold(name, progress));
-    // The other steps would be refused for the nodes of such a run, which count as silent.
-    if let Some(run) = progress.runs.first() {
-        lines
-            .push(format!("A run was interrupted. To continue it: antiphon playbook resume {run}"));
+    // The other steps would be refused for the nodes that such a run has reserved.
+    if let Some(step) = resume_step(progress) {
+        lines.push(step);
         return lines;
     }
     lines.extend(wait.filter(|_| progress.hold.is_none() && can_wait(progress)).map(str::to_owned));
@@ -77,6 +76,12 @@ pub(crate) fn steps(
         ));
     }
     lines
+}
+
+/// Returns the step for a job with an interrupted run.
+pub(super) fn resume_step(progress: &Progress) -> Option<String> {
+    let run = progress.runs.first()?;
+    Some(format!("A run was interrupted. To continue it: antiphon playbook resume {run}"))
 }
 
 /// Returns a line for each run that has steps left to undo, the latest first.

@@ -21,9 +21,10 @@ pub(crate) fn unfinished_nodes(nodes: &[Name]) -> String {
 pub(crate) fn told(news: &News) -> String {
     match news {
         News::StepSkipped { step, why } => format!("{step}: skipped, {why}"),
-        News::StepEnded { step, purpose, good, unknown, failed } => {
+        News::StepEnded { step, purpose, batch_node, good, unknown, failed } => {
             let undo = if *purpose == Purpose::Undo { "undo " } else { "" };
-            let mut text = format!("{undo}{step}: {good} good");
+            let node = batch_node.as_ref().map(|node| format!("{node}: ")).unwrap_or_default();
+            let mut text = format!("{node}{undo}{step}: {good} good");
             if !unknown.is_empty() {
                 let nodes = some_nodes(unknown.iter().map(|node| &**node), NAMED);
                 write!(text, ", {} unknown: {nodes}", unknown.len()).ok();

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_playbook::{HERE, NodeProgress, Steps};
+use antiphon_playbook::{HERE, Name, NodeProgress, Steps};
 use antiphon_wire::Identity;
 
 use crate::environment::program::without_standard_output;
-use crate::job::{NodeResult, Remark, RunEnd, State};
+use crate::job::{NodeResult, Remark, RunEnd, RunSoFar, State};
 use crate::replies::puppet_run::FailureDetails;
 use crate::run::playbook;
 use crate::run::playbook::{Answered, Playbook, Purpose, Report, Work};
@@ -161,6 +161,29 @@ impl<'a> Results<'a> {
             let steps: Vec<_> = asked.steps.iter().map(|(step, _)| *step).collect();
             NodeResult::new(State::Passed, format!("steps: {}", steps.join(", ")))
         }
+    }
+
+    /// Returns the results of a run that is interrupted.
+    pub(super) fn so_far(&self) -> RunSoFar {
+        let unanswered: BTreeSet<_> = self.report.unanswered().into_iter().collect();
+        let result = |node: &Name| {
+            let result = self.of_node(node);
+            let is_changed = self.report.changed.contains(node);
+            let has_steps_left = matches!(result.state, State::Missed | State::Passed);
+            if self.skipped.contains(&**node) || !has_steps_left {
+                result
+            } else if !is_changed {
+                NodeResult::from(State::Missed).with_remark(Some(Remark::Untouched))
+            } else if unanswered.contains(node) {
+                State::Silent.into()
+            } else {
+                // The node may have answered a first step that still waits for others.
+                NodeResult { state: State::Passed, ..result }
+            }
+        };
+        let nodes = self.report.node_regions.keys();
+        let results = nodes.filter_map(|node| Some((node.parse().ok()?, result(node))));
+        RunSoFar { results: results.collect(), debts: self.report.debts.clone() }
     }
 
     pub(super) fn run_end(&self) -> RunEnd {

@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 
 use antiphon_playbook::HERE;
 
-use super::open_report;
 use super::results::Results;
-use crate::cli::playbook::resume::{report, stored_playbook};
+use super::{open_report, stored_run};
 use crate::environment::Environment;
-use crate::job::{Content, Job, JobError, NotUndone, Progress, Review, State as NodeState};
+use crate::job::{
+    Content, Job, JobError, NotUndone, Progress, Review, RunSoFar, State as NodeState,
+};
 use crate::run::playbook::{Name, Playbook, Purpose, Report, State, Store};
 
 /// Steps, each with one of its nodes.
@@ -27,7 +28,23 @@ pub(in crate::cli) fn review_job(job: &mut Job, environment: &Environment) -> Re
 pub(in crate::cli) fn review_content(content: &mut Content, environment: &Environment) {
     if let Ok(store) = Store::of(environment) {
         content.progress.add_review(review(&content.progress, &store));
+        for run in interrupted_runs(&content.progress, &store) {
+            content.progress.show_run(run);
+        }
     }
+}
+
+/// Lets a job show how far its interrupted runs have got. Only the command's closing lines may follow.
+pub(in crate::cli) fn show_interrupted_runs(job: &mut Job, environment: &Environment) {
+    if let Ok(store) = Store::of(environment) {
+        interrupted_runs(job.progress(), &store).into_iter().for_each(|run| job.show_run(run));
+    }
+}
+
+fn interrupted_runs(progress: &Progress, store: &Store) -> Vec<RunSoFar> {
+    let runs = progress.runs.iter().filter_map(|run| stored_run(run, store));
+    let interrupted = runs.filter(|(_, report)| report.state == State::Interrupted);
+    interrupted.map(|(playbook, report)| Results::of(&playbook, &report).so_far()).collect()
 }
 
 /// Returns what the journals add to a job. A run whose journal cannot be read changes nothing.
@@ -81,10 +98,8 @@ pub(super) fn review(progress: &Progress, store: &Store) -> Review {
 /// Returns a run with its report. Returns `None` during `playbook undo`, when the report lists no steps
 /// that are left.
 fn ended_run(run: &str, store: &Store) -> Option<(Playbook, Report)> {
-    let folder = store.folder(run);
-    let playbook = stored_playbook(&folder).ok()?;
-    let report = report(&folder, &folder.begun().ok()?, &playbook).ok()?;
-    (!matches!(report.state, State::Running | State::Interrupted)).then_some((playbook, report))
+    stored_run(run, store)
+        .filter(|(_, it)| !matches!(it.state, State::Running | State::Interrupted))
 }
 
 fn steps_left(report: &Report) -> Steps {

@@ -5,8 +5,8 @@ use crate::job::{Job, Progress, State, name_of_stored};
 use crate::report::outcome::lines;
 use crate::report::outcome::lines::CHECK_MISSED_NODES;
 use crate::report::outcome::steps::{
-    Detail, end_of_hold, has_results_to_fetch, rerun_option, retry_silent_step, retry_step, steps,
-    undos,
+    Detail, end_of_hold, has_results_to_fetch, rerun_option, resume_step, retry_silent_step,
+    retry_step, steps, undos,
 };
 use crate::report::outcome::{Ending, JobRun, JobUse, Offer, Verdict, majority, offline};
 
@@ -59,6 +59,9 @@ fn for_named_job(job: &Job, ending: &Ending<'_>) -> Option<String> {
 
 fn for_unnamed_job(run: &JobRun<'_>, ending: &Ending<'_>) -> Option<Vec<String>> {
     let progress = run.job.progress();
+    if let Some(step) = resume_step(progress) {
+        return Some(with_command_apart(step));
+    }
     let retry = stored_name(run.job).and_then(|name| {
         if has_failures(progress) && !run.run.is_playbook {
             // The usual text would not fit on one row with a generated name.
