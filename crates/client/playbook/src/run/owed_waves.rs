@@ -171,6 +171,7 @@ impl Run {
 
     /// Returns the time in milliseconds since 1970.
     fn now_ms(&self) -> u64 {
-        self.setup.started_ms.saturating_add(self.now.as_millis().try_into().unwrap_or(u64::MAX))
+        let elapsed_ms = self.now.as_millis().try_into().unwrap_or(u64::MAX);
+        self.setup.started_ms.unwrap_or_default().saturating_add(elapsed_ms)
     }
 }

@@ -33,9 +33,9 @@ pub struct Setup {
     /// The debts that the run has taken over from its job.
     #[serde(default, skip_serializing_if = "Debts::is_empty")]
     pub debts: Debts,
-    /// The start of the run, in milliseconds since 1970. It is 0 in runs before 0.12.0.
-    #[serde(default)]
-    pub started_ms: u64,
+    /// The start of the run, in milliseconds since 1970. `None` in runs before 0.12.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_ms: Option<u64>,
     /// The rules by which the run began.
     #[serde(default = "Rules::unrecorded", skip_serializing_if = "Rules::is_unrecorded")]
     pub rules: Rules,

@@ -135,7 +135,7 @@ impl Prepared {
             fleet: found.fleet.clone(),
             timeouts: timeouts(&self.playbook, &client.config.libraries, listen),
             rules: self.playbook.rules,
-            started_ms: at_ms,
+            started_ms: Some(at_ms),
             ..Setup::default()
         };
         Ok(Begun {
