@@ -216,6 +216,7 @@ pub(super) fn add_results(
     if let Err(error) = saved.and_then(|()| job.add_review(review::review(job.progress(), store))) {
         console.warn(&one_line(&error));
     }
+    review::interrupted_runs(job.progress(), store).into_iter().for_each(|run| job.show_run(run));
     report.job = job.summary();
 }
 

@@ -41,7 +41,7 @@ pub(in crate::cli) fn show_interrupted_runs(job: &mut Job, environment: &Environ
     }
 }
 
-fn interrupted_runs(progress: &Progress, store: &Store) -> Vec<RunSoFar> {
+pub(super) fn interrupted_runs(progress: &Progress, store: &Store) -> Vec<RunSoFar> {
     let runs = progress.runs.iter().filter_map(|run| stored_run(run, store));
     let interrupted = runs.filter(|(_, report)| report.state == State::Interrupted);
     interrupted.map(|(playbook, report)| Results::of(&playbook, &report).so_far()).collect()
