@@ -18,7 +18,7 @@ inputs:
   pin: {type: integer, secret: true}
   rate: {type: number, secret: true}
   flag: {type: boolean, secret: true}
-  tokens: {type: list, secret: true}
+  tokens: {type: list, secret: true, match: '[a-z-]+'}
 nodes: {web: {agents: [bolt_tasks]}}
 ";
 

@@ -1,6 +1,6 @@
-//! Rollouts that have missed all nodes of a region that they name.
+//! Rollouts in which no node of a region that they name gets the change.
 
-use antiphon_playbook::{Name, Outcome, Verdict};
+use antiphon_playbook::{Name, Outcome, Revision, Verdict};
 use serde_json::json;
 
 use crate::world::{Fate, Seen, World};
@@ -59,5 +59,48 @@ fn other_missed_nodes_stop_nothing() {
         let (outcome, nodes) = roll_out("", rollout, &[offline], &[required]);
 
         assert_eq!((outcome.verdict, nodes.as_str()), (Verdict::Good, changed), "{rollout}");
+    }
+}
+
+/// Returns true if a rollout changes `eu` although all nodes of `ap` have this fate in the step `special`.
+fn passes_canary(steps: &str, fate: &Fate, revision: Revision) -> bool {
+    let text = format!("{{playbook: 1, name: x, nodes: {{all: {{}}}}, steps: [{steps}]}}");
+    let fate = |seen: &Seen| {
+        let is_special = seen.node.starts_with("ap") && seen.step.ends_with("special");
+        if is_special { fate.clone() } else { Fate::Good(json!({})) }
+    };
+    let mut world = World::new(&text, &[("ap", 2), ("eu", 1)], fate);
+    world.setup.required_regions = ["ap".into()].into();
+    world.setup.rules.revision = revision;
+    let outcome = world.run();
+    let is_in_eu = |seen: &Seen| seen.step.starts_with("roll") && &*seen.node == "eu00";
+    let has_passed = world.done.iter().any(|(seen, _)| is_in_eu(seen));
+    assert_eq!(outcome.verdict == Verdict::Good, has_passed, "{outcome:?}");
+    has_passed
+}
+
+#[test]
+fn region_without_the_change_stops_the_rollout_whatever_the_reason() {
+    let roll = |steps: &str| {
+        format!(
+            "{{name: roll, on: all, rollout: {{regions: [ap, rest], stop_at: 2}}, steps: [{steps}]}}"
+        )
+    };
+    let (special, other) = ("{name: special, action: a.b}", "{name: other, action: a.c}");
+    let before =
+        format!("{{name: special, on: all, action: a.b, allow_failed: 2}}, {}", roll(other));
+    let running = Fate::Refused(json!({"status": "running"}));
+    for (steps, fate, passes) in [
+        (before.clone(), Fate::Bad, false),
+        (before, Fate::AlreadySo, false),
+        (roll(&format!("{{name: special, {RUN}}}")), Fate::Disabled, false),
+        (roll(special), Fate::Bad, false),
+        (roll(special), Fate::Silent, false),
+        (roll(&format!("{special}, {other}")), Fate::AlreadySo, false),
+        (roll(&format!("{other}, {special}")), Fate::AlreadySo, true),
+        (roll("{name: special, action: service.start}"), running, true),
+    ] {
+        assert_eq!(passes_canary(&steps, &fate, Revision::V0_12), passes, "{fate:?} in {steps}");
+        assert!(passes_canary(&steps, &fate, Revision::V0_11));
     }
 }

@@ -148,7 +148,9 @@ fn taken_back<F: FnMut(&Seen) -> Fate>(
 
 #[test]
 fn killed_before_every_single_operation_it_comes_to_the_same_end() {
-    let text = playbook(2, 1, "skip");
+    // A check that is skipped has not passed, and would end the rollout.
+    let text =
+        playbook(2, 1, "skip").replace("[probe], after_crash: skip", "[probe], after_crash: again");
     let fresh = || World::new(&text, &[("ap", 2), ("eu", 3)], fate(7, 0));
     let mut whole = fresh();
     assert_eq!(whole.run().error, None);

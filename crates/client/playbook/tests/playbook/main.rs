@@ -6,6 +6,7 @@ mod absent;
 mod batch;
 mod canary;
 mod crash;
+mod debts;
 mod examples;
 mod literal_inputs;
 mod machine;

@@ -19,6 +19,8 @@ pub(crate) const EPOCH: u64 = 1_800_000_000;
 pub(crate) enum Fate {
     Good(Value),
     Bad,
+    /// The node refuses the request, because it has the wanted state.
+    AlreadySo,
     /// The node refuses the request, and returns this data.
     Refused(Value),
     /// The node executes the request, but its answer is lost.
@@ -180,6 +182,7 @@ impl<F: FnMut(&Seen) -> Fate> World<F> {
                 Fate::Silent => continue,
                 Fate::Good(data) => Answer { data, ..Answer::default() },
                 Fate::Disabled => Answer { is_disabled: true, ..failed("disabled", json!({})) },
+                Fate::AlreadySo => failed("Already disabled", json!({})),
                 Fate::Bad => failed("broken", json!({})),
                 Fate::Refused(data) => failed("refused", data),
                 Fate::Absent => {

@@ -126,7 +126,7 @@ impl Stopped {
 
     /// Follows a step, which may be empty, and repeats the job's command. Returns its exit code.
     async fn follow(&mut self, step: &str) -> u8 {
-        let (before, actions) = (self.site.nodes_of("x").await, self.actions());
+        let (before, mut actions) = (self.site.nodes_of("x").await, self.actions());
         let mut step = step.to_owned();
         if step.ends_with(" NODE") {
             step = step.replace("NODE", before["missed"][0].as_str().unwrap());
@@ -134,6 +134,10 @@ impl Stopped {
         if let Some((_, command)) = step.split_once(": antiphon ") {
             let ended = self.site.run(command, &[]).await;
             assert!(ended.result.is_ok(), "{step}: {ended:#?}");
+            // The request that undoes a step does not repeat it.
+            if command.starts_with("playbook undo") {
+                actions = self.actions();
+            }
         }
         let ended = self.site.run(&self.line, &[]).await;
 

@@ -1,8 +1,12 @@
 //! A playbook that has failed holds its job, and a later run serves the nodes that are left.
 
+mod debts;
 mod draining;
+mod interrupted;
+mod logged;
 mod stopped;
 mod thawing;
+mod whole_jobs;
 
 use std::fs;
 

@@ -72,7 +72,13 @@ async fn older_job_continues_without_following() {
         let line = site.one_by_one(&format!("{SHELL}, follow: false"));
         let first = site.run(&format!("{line} --job old"), &[]).await;
         assert_eq!(runs(NODES), [1, 0, 1, 1], "{first:#?}");
-        let before = site.run("playbook show -j", &[]).await.json();
+        let mut before = site.run("playbook show -j", &[]).await.json();
+        // The log of an older run does not name the node of a batch.
+        for event in before["events"].as_array_mut().unwrap() {
+            if event["text"].as_str().unwrap().ends_with(": roll / work: 1 good") {
+                event["text"] = "roll / work: 1 good".into();
+            }
+        }
         site.one_by_one(SHELL);
         site.store_as_released("old").await;
         assert_eq!(site.run("playbook show -j", &[]).await.json(), before);

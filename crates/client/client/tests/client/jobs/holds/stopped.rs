@@ -35,14 +35,14 @@ impl Site {
         tokio::join!(Box::pin(self.run(line, &[])), Box::pin(later)).0
     }
 
-    async fn run_and_stop(&self, line: &str, seconds: u64, options: &str) -> Ended {
+    pub(super) async fn run_and_stop(&self, line: &str, seconds: u64, options: &str) -> Ended {
         let stop = async || {
             assert_eq!(self.run(&format!("playbook stop {options}"), &[]).await.code(), 0);
         };
         self.run_and(line, seconds, stop).await
     }
 
-    async fn states(&self) -> Value {
+    pub(super) async fn states(&self) -> Value {
         let nodes = self.nodes_of("x").await;
         json!(["done", "passed", "failed", "missed"].map(|state| nodes[state].clone()))
     }
@@ -87,39 +87,6 @@ async fn node_that_has_passed_every_step_is_done_after_a_stop() {
     site.jobs("retry x").await;
     assert_ends(&site.run_and_stop(&line, 50, "").await, 2, "Job x was finished");
     assert_eq!(changes(NODES), [1; 3]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn stop_names_the_check_that_no_rerun_will_run() {
-    let check = "check: [{name: soak, wait: 100s}, {name: probe, action: puppet.status}]";
-    // In the first batch, in the check, and after it.
-    for (seconds, is_named) in [(50, false), (350, true), (450, false)] {
-        let (site, _) = Site::of_machines(&NODES).await;
-        let steps = format!("{}, {REST}", rollout(check, &[CHANGE, REST]));
-        let line = site.playbook("{}", &steps) + " --job x";
-
-        let stopped = site.run_and_stop(&line, seconds, "").await;
-
-        assert_eq!(stopped.out.contains("done without the check of"), is_named, "{stopped:#?}");
-        assert_eq!(site.page().await.contains("Not checked"), is_named);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn stop_names_the_last_program_that_no_rerun_will_run() {
-    // In the first batch, and after the last one.
-    for (seconds, is_named) in [(50, false), (350, true)] {
-        let (site, _) = Site::of_machines(&NODES).await;
-        let roll = rollout("", &[CHANGE, REST]);
-        let steps = format!("{roll}, {REST}, {{name: notify, command: [echo]}}");
-        let line = site.playbook("{}", &steps) + " --job x";
-
-        let stopped = site.run_and_stop(&line, seconds, "").await;
-
-        let has_line = stopped.out.contains("skipped because of the stop: notify\n");
-        assert_eq!(has_line, is_named, "{stopped:#?}");
-        assert_eq!(site.page().await.contains("Skipped because of the stop"), is_named);
-    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -296,7 +263,8 @@ async fn page_judges_answers_as_the_run_has() {
     assert!(page.contains(" 2 of 3</summary>") && !page.contains("3 of 3"), "{page}");
     let row = page.split("<tr class=\"bad\"><td>b</td>").nth(1).unwrap();
     assert!(row.split("</tr>").next().unwrap().contains("stdout is not shown here"), "{row}");
-    let numbers = [3, 2, 1].map(|number| format!("<td class=\"n\">{number}</td>")).concat();
+    assert_eq!(page.matches("(allowed by allow_failed)").count(), 2, "{page}");
+    let numbers = [3, 3, 1].map(|number| format!("<td class=\"n\">{number}</td>")).concat();
     assert!(page.contains(&format!("<td>eu</td>{numbers}")), "{page}");
 }
 
@@ -331,4 +299,17 @@ always: [{{name: chat, webhook: "http://{closed}/?why=${{error}}"}}"#
     assert!(ended.out.contains("s3cret") && !page.contains("s3cret"), "{page}");
     assert!(page.contains("here: echo look failed on a: stdout is not shown here"), "{page}");
     assert!(page.contains("?why=look%20failed%20on%20a%3A%20stdout%20is%20not%20shown"), "{page}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn page_shows_no_change_if_only_a_reading_step_has_run() {
+    let (site, _) = Site::of_machines(&NODES).await;
+    let look = "{name: look, on: fleet, action: puppet.status, expect: [status = idle]}";
+    site.run(&site.playbook("{}", &format!("{look}, {}", rollout("", &[CHANGE]))), &[]).await;
+
+    let page = site.page().await;
+
+    let numbers = [3, 0, 3].map(|number| format!("<td class=\"n\">{number}</td>")).concat();
+    assert!(page.contains(&format!("<td>eu</td>{numbers}")), "{page}");
+    assert!(page.contains("no node was changed") && !page.contains("allow_failed"), "{page}");
 }
