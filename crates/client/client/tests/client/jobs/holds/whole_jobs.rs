@@ -227,7 +227,7 @@ impl Trial {
     async fn decide(&mut self, decision: &str) {
         let is_accepted = self.site.jobs(decision).await.code() == 0;
         let nodes = self.site.nodes_of("x").await;
-        if let Some((_, region)) = decision.split_once("--region ").filter(|_| is_accepted) {
+        if is_accepted && let Some((_, region)) = decision.split_once("--region ") {
             self.unchecked.retain(|node| region_of(node) != region);
         }
         if decision.starts_with("retry") {
