@@ -19,6 +19,8 @@ pub use topology::{Bundle, Gateway, Link, LinkState, Mark, Region, Topology};
 
 use std::f64::consts::TAU;
 
+use crate::output::table::Tone;
+
 /// Returns evenly spaced angles. The first one lies `turn` of a full turn before the right, so that
 /// 0.25 means the top.
 pub(crate) fn directions(count: usize, turn: f64) -> impl Iterator<Item = f64> {
@@ -29,4 +31,14 @@ pub(crate) fn directions(count: usize, turn: f64) -> impl Iterator<Item = f64> {
 /// Returns the label for links that carry no messages.
 const fn human_label(bundle: &Bundle) -> &'static str {
     if bundle.is_held() { "held" } else { "down" }
+}
+
+/// Returns the CSS class of a table cell with this tone.
+pub(crate) const fn tone_class(tone: Tone) -> &'static str {
+    match tone {
+        Tone::Plain => "",
+        Tone::Good => Mark::Good.class(),
+        Tone::Warning => Mark::Warning.class(),
+        Tone::Problem => Mark::Problem.class(),
+    }
 }

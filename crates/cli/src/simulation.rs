@@ -3,6 +3,7 @@
 
 pub mod document;
 pub mod export;
+mod forecast;
 pub mod page;
 pub mod routes;
 pub mod snapshot;
@@ -11,12 +12,9 @@ pub mod tables;
 
 use std::{sync::Arc, time::Duration};
 
-use antiphon_sim::{Outcome, Scenario};
+use antiphon_sim::{Outcome, Scenario, StepSpec};
 
 use crate::output::CommandLine;
-
-/// The verdict on a run without violations in which clients sent no requests.
-const NOTHING_SENT: &str = "no requests were made";
 
 /// The name of the built-in scenario, in place of a path.
 pub(crate) const EXAMPLE: &str = "built-in example";
@@ -41,6 +39,14 @@ pub struct Run {
     pub wall: Duration,
     /// The outcome of the simulation.
     pub outcome: Outcome,
+}
+
+impl Subject {
+    /// Returns the steps that `--what-if` has appended to the scenario.
+    fn added_steps(&self) -> impl Iterator<Item = &StepSpec> {
+        let added = self.what_if.iter().flat_map(|steps| steps.split(',')).count();
+        self.scenario.step.iter().rev().take(added).map(toml::Spanned::get_ref)
+    }
 }
 
 impl Run {

@@ -6,7 +6,10 @@ use antiphon_sim::{Outcome, Percentiles, ViolationReport};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::tables::trace;
+use super::{
+    forecast::{document::Forecast, forecasts},
+    tables::trace,
+};
 use crate::resource::{micros, millis};
 
 /// The results of simulations.
@@ -15,10 +18,13 @@ use crate::resource::{micros, millis};
 pub struct Document<'a> {
     /// The release of the program that simulated them.
     version: &'static str,
-    /// True if no run broke a rule or an expectation.
+    /// True if no run broke a rule or an expectation. Clients may still have missed nodes.
     good: bool,
     /// One run for each scenario and seed.
     runs: Vec<Run<'a>>,
+    /// What clients miss, for each scenario. Empty without --what-if.
+    #[schemars(extend("$comment" = "since 0.12.0"))]
+    forecasts: Vec<Forecast<'a>>,
 }
 
 /// One run of a scenario.
@@ -46,10 +52,13 @@ struct Run<'a> {
     trace: String,
     /// The number of requests that clients sent.
     requests: u64,
-    /// Requests that all addressed nodes answered.
+    /// Requests that all addressed nodes answered in time: within 2 s for a broadcast, and else 10 s.
     complete: u64,
     /// The number of answers that clients received.
     answers: u64,
+    /// The number of those answers that did not come in time.
+    #[schemars(extend("$comment" = "since 0.12.0"))]
+    answers_late: u64,
     /// The number of answers that clients should receive.
     answers_expected: u64,
     /// Messages in doubt at the end.
@@ -90,7 +99,7 @@ struct Region<'a> {
     region: &'a str,
     /// The number of requests that its clients sent.
     requests: u64,
-    /// Requests that all addressed nodes answered.
+    /// Requests that all addressed nodes answered in time.
     complete: u64,
     /// The time until the last answer.
     took_us: Took,
@@ -141,6 +150,7 @@ pub fn document(runs: &[super::Run]) -> Document<'_> {
         version: env!("CARGO_PKG_VERSION"),
         good: runs.iter().all(|run| run.outcome.is_good()),
         runs: runs.iter().map(run).collect(),
+        forecasts: forecasts(runs).into_iter().map(Forecast::from).collect(),
     }
 }
 
@@ -171,6 +181,7 @@ fn run(run: &super::Run) -> Run<'_> {
         requests: outcome.requests,
         complete: outcome.complete,
         answers: outcome.answers,
+        answers_late: outcome.late,
         answers_expected: outcome.expected,
         in_doubt: outcome.in_doubt,
         took_us: took(outcome.took),

@@ -19,7 +19,10 @@ use serde::Serialize;
 use toml::Spanned;
 
 use self::{fabric::KnownFabric, regions::Layout};
-use crate::{output::human, source::view::View};
+use crate::{
+    output::{human, summary::Detail},
+    source::view::View,
+};
 
 /// The simulated time of an exported scenario.
 const RUN_FOR: Duration = Duration::from_secs(120);
@@ -42,9 +45,15 @@ pub fn export(view: &View) -> Export {
     let layout = Layout::of(&fabric);
     let warnings = warnings::of(&fabric, &layout);
     let (own, at) = (&fabric.own.core, human::moment(fabric.own.at));
+    // The times in the answer to a what-if are ranges over the seeds, which a few seeds make too narrow.
+    // But each run of a large fabric takes minutes.
+    let seeds = match view.detail() {
+        Detail::Whole => 20,
+        Detail::Summary => 3,
+    };
     let scenario = Scenario {
         about: format!("Fabric {}, as {} saw it at {at}.", own.fabric, own.gateway),
-        seeds: vec![1, 2, 3],
+        seeds: (1..=seeds).collect(),
         run_for: Span(RUN_FOR),
         regions: layout
             .regions

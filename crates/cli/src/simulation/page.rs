@@ -9,14 +9,20 @@ mod topology;
 use std::fmt::Write as _;
 
 use self::picture::{Escaped, STYLE};
-use super::Run;
-use crate::drawing::map::{COLOURS, STYLE as MAP_STYLE};
+use super::{Run, forecast};
+use crate::{
+    drawing::{
+        map::{COLOURS, STYLE as MAP_STYLE},
+        tone_class,
+    },
+    output::table::Table,
+};
 
 /// The styles of the page, without those of its pictures.
 const PAGE_STYLE: &str = include_str!("page/page.css");
 
-/// Returns one page with all runs. It begins with an index if there are several. Each run has its
-/// topology, timeline and numbers.
+/// Returns one page with all runs. It begins with the answer to a what-if, and with an index if there
+/// are several runs. Each run has its topology, timeline and numbers.
 pub fn page(runs: &[Run]) -> String {
     let title = match runs {
         [run] => format!("{}, seed {}", run.name(), run.outcome.seed),
@@ -28,6 +34,9 @@ pub fn page(runs: &[Run]) -> String {
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <title>{title} - antiphon</title>\n<style>\n{COLOURS}{MAP_STYLE}{STYLE}{PAGE_STYLE}</style>\n</head>\n<body>\n<main>\n"
     );
+    for table in forecast::forecasts(runs).iter().flat_map(forecast::tables::tables) {
+        page.push_str(&html_table(&table));
+    }
     if runs.len() > 1 {
         let _written = write!(page, "<h1>{title}</h1>\n{}", index(runs));
     }
@@ -37,6 +46,22 @@ pub fn page(runs: &[Run]) -> String {
     let version = env!("CARGO_PKG_VERSION");
     let _written = write!(page, "<footer>antiphon {version}</footer>\n</main>\n</body>\n</html>\n");
     page
+}
+
+fn html_table(table: &Table) -> String {
+    let mut html = String::from("<table class=\"wide forecast\">");
+    if table.has_header() {
+        html.push_str("<tr>");
+        html.extend(table.columns.iter().map(|it| format!("<th>{}", it.name.to_lowercase())));
+    }
+    for row in &table.rows {
+        html.push_str("\n<tr>");
+        for cell in row {
+            let _written =
+                write!(html, "<td class=\"{}\">{}", tone_class(cell.tone), Escaped(&cell.text));
+        }
+    }
+    html + "</table>\n"
 }
 
 fn index(runs: &[Run]) -> String {

@@ -185,7 +185,10 @@ fn plan(archive: &Archive) -> anyhow::Result<(Plan, &Simulated)> {
              gateway or the snapshot of a simulation",
     )?;
     let Simulated { file, scenario: text, .. } = simulated;
-    Ok((Scenario::parse(file, text)?.plan(file, text)?, simulated))
+    let mut scenario = Scenario::parse(file, text)?;
+    // Snapshots of 0.11.0 and earlier may name nodes that do not exist, which those releases ignored.
+    scenario.remove_unknown_nodes();
+    Ok((scenario.plan(file, text)?, simulated))
 }
 
 fn by<T>(gateway: &Gateway, now: Now, schema: &str, content: T) -> Answer<T> {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_sim::{Outcome, Percentiles};
 
-use super::{NOTHING_SENT, Run};
+use super::{Run, forecast};
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
@@ -14,7 +14,7 @@ use crate::output::{
 const SHOWN_MAX: usize = 10;
 
 /// Returns one row for each run, or the details of a single run, followed by the violations of
-/// invariants.
+/// invariants and the answer to each what-if.
 pub fn tables(runs: &[Run]) -> Vec<Table> {
     let mut tables = Vec::new();
     match runs {
@@ -24,6 +24,7 @@ pub fn tables(runs: &[Run]) -> Vec<Table> {
     if runs.iter().any(|run| !run.outcome.is_good()) {
         tables.push(violations(runs));
     }
+    tables.extend(forecast::forecasts(runs).iter().flat_map(forecast::tables::tables));
     tables
 }
 
@@ -36,6 +37,7 @@ fn summary(runs: &[Run]) -> Table {
         Column::numbers("TOOK").if_wide(),
         Column::numbers("REQUESTS"),
         Column::numbers("COMPLETE"),
+        Column::numbers("LATE ANSWERS").if_words_fit(),
         Column::numbers("P50"),
         Column::numbers("P99"),
         Column::numbers("MAX").if_wide(),
@@ -56,6 +58,7 @@ fn row(run: &Run) -> Vec<Cell> {
         human::round_trip(run.wall).into(),
         outcome.requests.into(),
         share(outcome.complete, outcome.requests).into(),
+        outcome.late.into(),
         time(outcome, outcome.took.p50).into(),
         time(outcome, outcome.took.p99).into(),
         time(outcome, outcome.took.max).into(),
@@ -76,7 +79,7 @@ fn details(run: &Run) -> Table {
         outcome.complete,
         share(outcome.complete, outcome.requests)
     );
-    let mut pairs: Vec<(&'static str, Cell)> = vec![
+    Table::pairs(vec![
         ("Scenario", run.subject.file.as_str().into()),
         ("About", run.subject.scenario.about.as_str().into()),
         ("Seed", outcome.seed.into()),
@@ -86,18 +89,14 @@ fn details(run: &Run) -> Table {
             format!("{} in {}", human::span(outcome.simulated), human::round_trip(run.wall)).into(),
         ),
         ("Requests", requests.into()),
-        ("Answers", format!("{} of {}", outcome.answers, outcome.expected).into()),
+        ("Answers", answers(outcome).into()),
         ("Last answer", took.join(", ").into()),
         ("Drops", counts(&outcome.drops).into()),
         ("In doubt", outcome.in_doubt.into()),
         ("Alarms", counts(&outcome.alarms).into()),
         ("Events", outcome.events.into()),
         ("Trace", trace(outcome).into()),
-    ];
-    for what_if in &run.subject.what_if {
-        pairs.push(("What if", what_if.as_str().into()));
-    }
-    Table::pairs(pairs)
+    ])
 }
 
 fn regions(outcome: &Outcome) -> Table {
@@ -157,11 +156,22 @@ fn violations(runs: &[Run]) -> Table {
     table
 }
 
-fn verdict(outcome: &Outcome) -> Cell {
+/// Returns the verdict. It is only "good" if the rules held and no client missed anything.
+pub(super) fn verdict(outcome: &Outcome) -> Cell {
+    let incomplete = outcome.requests - outcome.complete;
     match outcome.violations.first() {
-        None if outcome.requests == 0 => Cell::from(NOTHING_SENT).tone(Tone::Warning),
-        None => Cell::from("good").tone(Tone::Good),
+        None if outcome.requests == 0 => Cell::from("no requests were made").tone(Tone::Warning),
+        None if incomplete == 0 => Cell::from("good").tone(Tone::Good),
+        None => Cell::from(format!("{incomplete} incomplete, rules held")).tone(Tone::Warning),
         Some(first) => Cell::from(format!("breaks {}", first.invariant)).tone(Tone::Problem),
+    }
+}
+
+/// Returns how many of the expected answers came in time, and how many came late.
+pub(super) fn answers(Outcome { answers, late, expected, .. }: &Outcome) -> String {
+    match late {
+        0 => format!("{answers} of {expected}"),
+        late => format!("{} of {expected} in time, {late} late", answers - late),
     }
 }
 

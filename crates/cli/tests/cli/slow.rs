@@ -2,3 +2,4 @@
 
 mod simulation;
 mod topologies;
+mod what_if;

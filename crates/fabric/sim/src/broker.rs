@@ -43,6 +43,8 @@ pub(crate) struct Broker {
     pub(crate) max_payload: u64,
     /// The nodes. All are in every collective, and most run every agent.
     pub(crate) nodes: Nodes,
+    /// The nodes that have lost their connection when the broker stopped, and try to return.
+    pub(crate) reconnecting: BTreeSet<Identity>,
     /// The agents that the monitoring port lists.
     pub(crate) agents: Vec<&'static str>,
     /// The service agents that all nodes run, as one queue group for each agent.
@@ -133,6 +135,7 @@ impl Broker {
             answer_bytes: 4,
             max_payload: 1 << 20,
             nodes: Nodes::new(nodes),
+            reconnecting: BTreeSet::new(),
             agents: vec!["discovery", "rpcutil"],
             services: BTreeSet::new(),
             services_left: BTreeMap::new(),
@@ -160,17 +163,25 @@ impl Broker {
         self.connections.remove(&slot);
     }
 
-    /// Keeps the subscriptions of a connection that is no longer read. Returns false without one.
-    pub(crate) fn keep_dead(&mut self, slot: Slot) -> bool {
-        let Some(connection) = self.connections.remove(&slot) else { return false };
+    /// Keeps the subscriptions of a connection that is no longer read. Returns its id, if there is one.
+    pub(crate) fn keep_dead(&mut self, slot: Slot) -> Option<ConnectionId> {
+        let connection = self.connections.remove(&slot)?;
+        let id = connection.id;
         self.dead.push((slot, connection));
-        true
+        Some(id)
     }
 
-    pub(crate) fn drop_dead(&mut self, slot: Slot) {
-        if let Some(oldest) = self.dead.iter().position(|(host, _)| *host == slot) {
-            self.dead.remove(oldest);
-        }
+    pub(crate) fn drop_dead(&mut self, id: ConnectionId) {
+        self.dead.retain(|(_, connection)| connection.id != id);
+    }
+
+    /// Ends the dead connections and those of the nodes. Returns these nodes, which now reconnect.
+    pub(crate) fn lose_connections(&mut self) -> Vec<Identity> {
+        self.dead.clear();
+        self.nodes.since.clear();
+        self.nodes.changes += 1;
+        self.reconnecting.extend(self.nodes.all.iter().cloned());
+        std::mem::take(&mut self.nodes.all)
     }
 
     /// Returns the host of each dead connection.
@@ -314,6 +325,7 @@ impl Broker {
 
     /// Disconnects a node, if it is connected.
     pub(crate) fn disconnect_node(&mut self, node: &Identity, now: Duration) {
+        self.reconnecting.remove(node);
         if self.nodes.has(node) {
             self.nodes.remove(node);
             self.services_left.extend(self.services.iter().map(|agent| (agent.clone(), now)));

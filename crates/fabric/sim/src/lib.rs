@@ -23,8 +23,8 @@ pub use machine::{Machine, Make, gateway};
 pub use network::{Flow, LineId, Network, Path};
 pub use process::{BEGIN, Skew};
 pub use run::{
-    ClientResults, Outcome, Percentiles, Schedule, Second, ViolationReport, build, run, watch,
-    world_at,
+    ClientResults, MissedPeriod, Outcome, PAUSE_MAX, Percentiles, Schedule, Second,
+    ViolationReport, build, run, watch, world_at,
 };
 pub use scenario::{
     Act, Between, BusySpec, DefaultSpec, DenySpec, ExpectSpec, ForgeSpec, GATEWAYS_MAX,
@@ -34,6 +34,6 @@ pub use scenario::{
 };
 pub use watch::{
     FinishedSearch, Invariant, Question, Recipients, SearchFilter, SentEvent, SentRequest, Settled,
-    Violation, Watch,
+    UsedRoute, Violation, Watch,
 };
 pub use world::{Ending, NodeResponses, OPERATOR, Slot, Startup, World};

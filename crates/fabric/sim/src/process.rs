@@ -68,6 +68,13 @@ pub(crate) struct Process {
     /// The earliest scheduled wake-up.
     pub(crate) due: Option<Duration>,
     pub(crate) connection: Option<ConnectionId>,
+    /// The number of failed attempts to connect to the broker, since the last connection.
+    pub(crate) failed_connects: u32,
+    /// The connection that a broker with real timers still holds after the host has failed, and the bytes
+    /// that still fit into its socket.
+    pub(crate) dead_connection: Option<(ConnectionId, usize)>,
+    /// The time of the last failure or pause, from which such a broker has got no answers.
+    pub(crate) silent_since: Duration,
     /// The arrival time of the latest message to the broker. Later messages do not overtake it.
     pub(crate) to_broker: Duration,
     /// The arrival time of the latest message from the broker. Later messages do not overtake it.
@@ -124,6 +131,9 @@ impl Process {
             paused: None,
             due: None,
             connection: None,
+            failed_connects: 0,
+            dead_connection: None,
+            silent_since: Duration::ZERO,
             to_broker: Duration::ZERO,
             from_broker: Duration::ZERO,
             expected: (Duration::ZERO, 0),

@@ -1,6 +1,7 @@
 //! Runs of a plan with one seed, and their results.
 
 mod expect;
+mod missed;
 mod outcome;
 mod traffic;
 
@@ -9,8 +10,11 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_core::{DropReason, RegionId};
 use bytes::Bytes;
 
-pub use self::outcome::{ClientResults, Outcome, Percentiles, Second, ViolationReport};
 use self::{expect::Probes, traffic::Clients};
+pub use self::{
+    missed::{MissedPeriod, PAUSE_MAX},
+    outcome::{ClientResults, Outcome, Percentiles, Second, ViolationReport},
+};
 use crate::{
     machine::Make,
     network::{Line, Path},
@@ -152,6 +156,9 @@ pub fn build(plan: &Plan, seed: u64, make: Make) -> World {
     let mut world = World::new(seed, Path::with_latency(LATENCY), make);
     if plan.pings == Pings::Folded {
         world.fold_pings();
+    }
+    if let Some(ping) = plan.broker_ping {
+        world.use_broker_timers(ping);
     }
     if plan.has_small_filters {
         world.use_small_filters();

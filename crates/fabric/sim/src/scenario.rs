@@ -4,6 +4,7 @@ mod error;
 mod limits;
 mod links;
 mod list;
+mod nodes;
 mod orders;
 mod plan;
 mod policy;
@@ -22,7 +23,6 @@ use antiphon_wire::{Collective, EventKind};
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-pub(crate) use self::plan::{Complete, Expectation, Traffic};
 pub use self::{
     error::ScenarioError,
     limits::GATEWAYS_MAX,
@@ -34,6 +34,10 @@ pub use self::{
     steps::Act,
     time::{Between, Offset, Span},
     what_if::WhatIfError,
+};
+pub(crate) use self::{
+    nodes::node_name,
+    plan::{Complete, Expectation, Traffic},
 };
 use crate::watch::SearchFilter;
 
@@ -50,6 +54,9 @@ pub struct Scenario {
     pub run_for: Span,
     /// The time for the simulation to come to rest. Default: 75 s.
     pub settle: Option<Span>,
+    /// The `ping_interval` of the brokers, which then have the timers of real ones. Without it, they
+    /// notice a failed machine at once, and their gateways and nodes reconnect within two seconds.
+    pub broker_ping: Option<Span>,
     /// The regions, by name.
     pub regions: BTreeMap<String, Spanned<RegionSpec>>,
     /// Additional hosts for gateways, by host name.

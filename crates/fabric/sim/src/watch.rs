@@ -13,6 +13,7 @@ mod policies;
 mod requests;
 mod routes;
 mod settled;
+mod used_routes;
 mod verdicts;
 
 use std::{
@@ -28,12 +29,14 @@ use antiphon_wire::Identity;
 pub(crate) use self::verdicts::SEARCH_TIMEOUT;
 use self::{
     deliveries::Deliveries, false_drops::FalseDrops, halts::Halts, locations::Locations,
-    membership::Membership, policies::Policies, routes::Routes, verdicts::Verdicts,
+    membership::Membership, policies::Policies, routes::Routes, used_routes::UsedRoutes,
+    verdicts::Verdicts,
 };
 pub use self::{
     node_events::SentEvent,
     requests::{Question, Recipients, SentRequest},
     settled::Settled,
+    used_routes::UsedRoute,
     verdicts::{FinishedSearch, SearchFilter},
 };
 use crate::{trust::Trust, world::Slot};
@@ -182,6 +185,9 @@ pub struct Watch {
     false_drops: FalseDrops,
     regions: Vec<RegionId>,
     nodes: BTreeMap<Identity, (usize, u32)>,
+    /// The region of each gateway.
+    gateways: BTreeMap<GatewayId, RegionId>,
+    used_routes: UsedRoutes,
     asked: Vec<SentRequest>,
     events: Vec<SentEvent>,
     locations: Locations,

@@ -1,6 +1,7 @@
 //! The simulated world. It processes all events in the order of their times.
 
 mod bad_node;
+mod broker_timers;
 mod brokers;
 mod bytes;
 mod certificates;
@@ -43,6 +44,7 @@ use crate::{
 };
 
 use self::{
+    broker_timers::NodeDial,
     brokers::BrokerCommand,
     deliveries::NodeAnswer,
     dials::{SetupId, Setups},
@@ -73,6 +75,8 @@ pub struct World {
     queue: EventQueue<QueuedEvent>,
     processes: Vec<Process>,
     brokers: BTreeMap<RegionId, Broker>,
+    /// The `ping_interval` of the brokers, if they have the timers of real ones.
+    broker_ping: Option<Duration>,
     network: Network,
     links: Links,
     setups: Setups,
@@ -127,8 +131,12 @@ pub(crate) enum QueuedEvent {
     ToBroker { slot: Slot, connection: ConnectionId, order: Box<BrokerCommand> },
     /// An event from the broker that arrives at a gateway.
     FromBroker { slot: Slot, connection: ConnectionId, event: Box<Event> },
-    /// The moment at which a broker gives up the oldest dead connection of a host.
-    DeadConnectionEnds(Slot),
+    /// The moment at which a broker gives up a dead connection of a host.
+    DeadConnectionEnds { slot: Slot, connection: ConnectionId },
+    /// The moment at which a broker gives up a gateway, if it has been paused since this time.
+    StaleConnection { slot: Slot, since: Duration },
+    /// An attempt of a node to connect to its broker.
+    NodeDials(Box<NodeDial>),
     /// A step of a gateway's move to another server of its broker's cluster.
     ServerMove { slot: Slot, connection: ConnectionId, step: MoveStep },
     /// A reply from a node.
@@ -161,6 +169,7 @@ impl World {
             queue: EventQueue::default(),
             processes: Vec::new(),
             brokers: BTreeMap::new(),
+            broker_ping: None,
             network: Network::new(path),
             links: Links::default(),
             setups: Setups::default(),
@@ -308,7 +317,13 @@ impl World {
             QueuedEvent::ServerMove { slot, connection, step } => {
                 self.move_to_server(slot, connection, step);
             }
-            QueuedEvent::DeadConnectionEnds(slot) => self.end_dead_connection(slot),
+            QueuedEvent::DeadConnectionEnds { slot, connection } => {
+                self.end_dead_connection(slot, connection);
+            }
+            QueuedEvent::StaleConnection { slot, since } => {
+                self.close_stale_connection(slot, since)
+            }
+            QueuedEvent::NodeDials(dial) => self.dial_broker(dial),
             QueuedEvent::NodeAnswers(answer) => self.node_answers(&answer),
             QueuedEvent::Busy { slot, stopped } => self.busy(slot, stopped),
             QueuedEvent::RollBack { slot } => self.start(slot),

@@ -35,7 +35,7 @@ pub struct Args {
     /// Use this seed instead of the ones in the files
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Add faults, such as down:eu-us,drain:ap-1@40s+10s
+    /// Add faults, such as down:eu-us,drain:ap-1@40s+10s, and show who misses which regions
     ///
     /// Write each fault as VERB:NAME, and separate them with commas. NAME is a region, a gateway,
     /// or two of them for a link. VERB is down, silent (down without notice), flap, drain, pause or

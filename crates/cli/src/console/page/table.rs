@@ -2,7 +2,10 @@
 
 use maud::{Html, html};
 
-use crate::output::table::{Align, Cell, Table, Tone};
+use crate::{
+    drawing::tone_class,
+    output::table::{Align, Cell, Table, Tone},
+};
 
 /// Returns a table as HTML. A table without a header becomes a list of names and values.
 pub(super) fn table(table: &Table) -> Html {
@@ -60,11 +63,8 @@ fn head(name: &str) -> String {
 }
 
 fn value(cell: &Cell) -> Html {
-    let class = match cell.tone {
-        Tone::Plain => return html! { (cell.text) },
-        Tone::Good => "good",
-        Tone::Warning => "warning",
-        Tone::Problem => "problem",
-    };
-    html! { span class=(class) { (cell.text) } }
+    if cell.tone == Tone::Plain {
+        return html! { (cell.text) };
+    }
+    html! { span class=(tone_class(cell.tone)) { (cell.text) } }
 }

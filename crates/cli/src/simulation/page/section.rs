@@ -7,11 +7,12 @@ use antiphon_sim::{ClientResults, Outcome, Percentiles};
 
 use super::{picture::Escaped, seen::timeline, topology::map};
 use crate::{
+    drawing::tone_class,
     output::human,
     resource::drops::meaning,
     simulation::{
-        NOTHING_SENT, Run,
-        tables::{share, took},
+        Run,
+        tables::{self, share, took},
     },
 };
 
@@ -53,13 +54,12 @@ pub(super) fn section(number: usize, run: &Run, alone: bool) -> String {
 
 /// Returns the verdict with its colour.
 pub(super) fn verdict(outcome: &Outcome) -> String {
-    match outcome.violations.first() {
-        None if outcome.requests == 0 => {
-            format!("<span class=\"verdict warning\">{NOTHING_SENT}</span>")
-        }
-        None => "<span class=\"verdict good\">good</span>".to_owned(),
-        Some(first) => format!("<span class=\"verdict problem\">breaks {}</span>", first.invariant),
-    }
+    let verdict = tables::verdict(outcome);
+    format!(
+        "<span class=\"verdict {}\">{}</span>",
+        tone_class(verdict.tone),
+        Escaped(&verdict.text)
+    )
 }
 
 fn facts(run: &Run) -> String {
@@ -71,7 +71,7 @@ fn facts(run: &Run) -> String {
             writeln!(facts, "<div><dt>{name}</dt><dd>{value}<small>{note}</small></dd></div>");
     };
     let complete = share(outcome.complete, outcome.requests);
-    let answers = format!("{} of {}", outcome.answers, outcome.expected);
+    let in_time = share(outcome.answers - outcome.late, outcome.expected);
     let slow = format!("p99 {}, max {}", took(outcome.took.p99), took(outcome.took.max));
     let dropped: u64 = outcome.drops.values().sum();
     let alarms: u64 = outcome.alarms.values().sum();
@@ -82,7 +82,7 @@ fn facts(run: &Run) -> String {
         &format!("in {}", human::round_trip(run.wall)),
     );
     fact("Requests", &outcome.requests.to_string(), &format!("{complete} complete"));
-    fact("Answers", &share(outcome.answers, outcome.expected), &answers);
+    fact("Answers", &in_time, &tables::answers(outcome));
     fact("Last answer", &took(outcome.took.p50), &slow);
     fact("Dropped", &dropped.to_string(), "each with a reason");
     fact("In doubt", &outcome.in_doubt.to_string(), "units at the end");

@@ -266,6 +266,20 @@ fn explain_takes_a_node_and_a_gateway_in_a_snapshot() {
 }
 
 #[test]
+fn earlier_snapshot_opens_although_it_names_an_unknown_node() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("quiet.gz").to_str().unwrap().to_owned();
+    antiphon(&["sim", "run", &scenario(&folder, "quiet.toml", QUIET), "--snapshot", &file]);
+    let text = format!("{QUIET}step = [{{ at = '20s', stop_nodes = ['web1.us.example.net'] }}]");
+    let mut archive = antiphon_cli::source::archive::Archive::read(file.as_ref()).unwrap();
+    archive.simulated.as_mut().unwrap().scenario.clone_from(&text);
+    archive.write(file.as_ref()).unwrap();
+
+    assert_eq!(read(&["explain", "n1.us.example.net"], &file).0, 0);
+    assert_eq!(code(&antiphon(&["sim", "run", &scenario(&folder, "web.toml", &text)])), 64);
+}
+
+#[test]
 fn a_snapshot_is_of_one_run_and_more_is_asked_of_simulations_only() {
     let folder = tempfile::tempdir().unwrap();
     let (one, two) = (scenario(&folder, "1.toml", QUIET), scenario(&folder, "2.toml", QUIET));

@@ -1,14 +1,21 @@
 //! The result of a run, as plain values for reports.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_core::{RegionId, UnitKind};
 use serde::Serialize;
 
-use super::{alarms, drops, expect::in_doubt};
+use super::{
+    alarms, drops,
+    expect::in_doubt,
+    missed::{MissedPeriod, Misses},
+};
 use crate::{
     scenario::Plan,
-    watch::{Invariant, SentRequest, Violation},
+    watch::{Invariant, SentRequest, UsedRoute, Violation},
     world::World,
 };
 
@@ -31,12 +38,22 @@ pub struct Outcome {
     pub events: u64,
     /// The number of requests from clients.
     pub requests: u64,
-    /// The number of requests that all addressed nodes answered.
+    /// The number of requests that all addressed nodes answered in time.
     pub complete: u64,
     /// The number of expected answers.
     pub expected: u64,
     /// The number of answers that clients received.
     pub answers: u64,
+    /// The number of those answers that came after their client's timeout.
+    pub late: u64,
+    /// The periods in which clients missed nodes, by their two regions and then by time.
+    pub missed: Vec<MissedPeriod>,
+    /// The time of the last request, by the region of the clients and that of the nodes.
+    pub last_asked: BTreeMap<RegionId, BTreeMap<RegionId, Duration>>,
+    /// The routes that messages took between regions, each with the time of its first use.
+    pub routes: Vec<(UsedRoute, Duration)>,
+    /// The times at which faults ended.
+    pub repairs: BTreeSet<Duration>,
     /// The number of requests and the number of replies that gateways published, by region.
     pub published: BTreeMap<String, (u64, u64)>,
     /// The number of dropped messages, by reason.
@@ -71,7 +88,7 @@ pub struct ViolationReport {
 pub struct ClientResults {
     /// The number of their requests.
     pub requests: u64,
-    /// The number of requests that all addressed nodes answered.
+    /// The number of requests that all addressed nodes answered in time.
     pub complete: u64,
     /// The time until the last answer to a request, for requests with answers.
     pub took: Percentiles,
@@ -111,6 +128,7 @@ impl Outcome {
             (region.to_string(), (count(UnitKind::Request), count(UnitKind::Reply)))
         });
         let requests = watch.requests();
+        let misses = Misses::of(watch);
         Self {
             seed,
             trace: world.trace_hash(),
@@ -122,6 +140,11 @@ impl Outcome {
             complete: requests.iter().filter(|request| watch.is_complete(request)).count() as u64,
             expected: requests.iter().map(|request| watch.expected(request)).sum(),
             answers: requests.iter().map(answers).sum(),
+            late: requests.iter().map(late_answers).sum(),
+            missed: misses.periods,
+            last_asked: misses.last_asked,
+            routes: watch.used_routes(),
+            repairs: plan.repairs.range(..plan.run_for).copied().collect(),
             published: published.collect(),
             drops: drops(world),
             in_doubt: in_doubt(world),
@@ -182,6 +205,10 @@ impl std::fmt::Display for ViolationReport {
 
 fn answers(asked: &SentRequest) -> u64 {
     asked.answers.values().map(|count| u64::from(*count)).sum()
+}
+
+fn late_answers(asked: &SentRequest) -> u64 {
+    (asked.delays.len() - asked.in_time().count()) as u64
 }
 
 fn asking(region: &RegionId, world: &World) -> ClientResults {

@@ -7,7 +7,7 @@ use antiphon_wire::Identity;
 
 use crate::{
     chance::{Chance, Concern},
-    scenario::{Plan, Traffic},
+    scenario::{Plan, Traffic, node_name},
     watch::{Question, Recipients},
     world::World,
 };
@@ -110,6 +110,5 @@ pub(super) fn question(whom: Recipients, bytes: usize, ttl: Duration) -> Questio
 }
 
 fn node(number: usize, region: &RegionId) -> Identity {
-    let name = format!("n{number}.{region}.example.net");
-    Identity::try_from(name).expect("a region is a plain token")
+    Identity::try_from(node_name(number, region.as_str())).expect("a region is a plain token")
 }

@@ -104,6 +104,26 @@ mod tests {
     }
 
     #[test]
+    fn node_that_does_not_exist_is_refused_in_every_step() {
+        for name in ["web1.us.example.net", "n4.us.example.net", "n01.us.example.net", "n1.us"] {
+            for (key, step) in [
+                ("stop_nodes", format!("stop_nodes = ['n1.eu.example.net', '{name}']")),
+                ("disconnect", format!("disconnect = ['{name}']")),
+                ("slow_nodes", format!("slow_nodes = ['{name}']")),
+                ("without_agent", format!("without_agent = ['{name}']")),
+                ("move.nodes", format!("move = {{ nodes = ['{name}'], to = 'eu' }}")),
+                ("twin.nodes", format!("twin = {{ nodes = ['{name}'], to = 'eu' }}")),
+            ] {
+                let wanted = format!(
+                    "a.toml:5: {key}: there is no node {name:?}: simulated nodes are named \
+                     nNUMBER.REGION.example.net, and us has n1.us.example.net to n3.us.example.net"
+                );
+                assert_eq!(wrong(&format!("step = [{{ at = '1s', {step} }}]")), wanted);
+            }
+        }
+    }
+
+    #[test]
     fn steps_after_the_end_of_a_scenario_are_rejected() {
         let both = "[\"eu\", \"us\"]";
         for (text, wanted) in [

@@ -52,6 +52,8 @@ pub struct Plan {
     pub settle: Duration,
     /// The treatment of pings on healthy links.
     pub(crate) pings: Pings,
+    /// See [`Scenario::broker_ping`].
+    pub(crate) broker_ping: Option<Duration>,
     pub(crate) topology: Topology,
     pub(crate) regions: Vec<(RegionId, usize, NodeResponses)>,
     /// The one-way delays between gateways and brokers, for regions that define them.
@@ -69,6 +71,8 @@ pub struct Plan {
     pub(crate) links: Vec<(Vec<(Slot, Slot)>, LinkSpec)>,
     pub(crate) traffic: Vec<Traffic>,
     pub(crate) acts: Acts,
+    /// The times at which faults end.
+    pub(crate) repairs: BTreeSet<Duration>,
     pub(crate) expect: Vec<Expectation>,
 }
 
@@ -142,9 +146,12 @@ impl Plan {
         for link in &scenario.links {
             links.push((link_pairs(link, &topology)?, link.get_ref().clone()));
         }
-        let mut acts = Vec::new();
+        let (mut acts, mut repairs) = (Vec::new(), BTreeSet::new());
         for step in &scenario.step {
-            acts.extend(steps::acts(step.get_ref(), &step.span(), &topology)?);
+            let changes = steps::acts(step.get_ref(), &step.span(), &topology)?;
+            scenario.check_nodes(step)?;
+            repairs.extend(steps::repair(step.get_ref(), &changes));
+            acts.extend(changes);
             in_time("step.at", step.get_ref().at, end, &step.span())?;
         }
         acts.sort_by_key(|(at, _)| *at);
@@ -158,6 +165,7 @@ impl Plan {
             run_for: scenario.run_for.0,
             settle: scenario.settle.map_or(SETTLE, |span| span.0),
             pings: Pings::Events,
+            broker_ping: scenario.broker_ping.map(|span| span.0),
             regions: regions(scenario, &topology),
             brokers: brokers(scenario, &topology),
             services: services(scenario, &topology)?,
@@ -169,6 +177,7 @@ impl Plan {
             topology,
             links,
             acts,
+            repairs,
             expect,
         })
     }
@@ -217,7 +226,7 @@ fn regions(scenario: &Scenario, names: &Topology) -> Vec<(RegionId, usize, NodeR
         let answer = spec.answer.unwrap_or(usual);
         let within = (answer.min, answer.max);
         let responses = NodeResponses { within, bytes: spec.answer_bytes.unwrap_or(4) };
-        Some((names.regions.get(name)?.clone(), spec.nodes.unwrap_or(3), responses))
+        Some((names.regions.get(name)?.clone(), scenario.nodes_in(name), responses))
     };
     scenario.regions.iter().filter_map(read).collect()
 }

@@ -156,6 +156,13 @@ pub(crate) fn acts(step: &StepSpec, span: &Range<usize>, names: &Topology) -> Re
     }
 }
 
+/// Returns the time at which the changes of a step end a fault, if they do.
+pub(crate) fn repair(step: &StepSpec, acts: &Acts) -> Option<Duration> {
+    let last = acts.iter().map(|(at, _)| *at).max()?;
+    let is_repair = step.heal.is_some() || step.start.is_some() || last > step.at.0;
+    if is_repair { Some(last) } else { None }
+}
+
 struct Reader<'a> {
     step: &'a StepSpec,
     span: &'a Range<usize>,

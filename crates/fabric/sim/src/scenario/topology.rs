@@ -234,6 +234,20 @@ impl Topology {
     }
 }
 
+impl Scenario {
+    /// Returns the hosts of a region whose gateways run from the start, and do not only observe.
+    pub fn forwarding_gateways(&self, region: &str) -> Vec<String> {
+        let Some(spec) = self.regions.get(region).map(toml::Spanned::get_ref) else {
+            return Vec::new();
+        };
+        let observes = |host: &String| {
+            let own = self.places.get(host).and_then(|place| place.get_ref().observe);
+            own.or(spec.observe) == Some(true)
+        };
+        running_hosts(self, region, spec).filter(|host| !observes(host)).collect()
+    }
+}
+
 /// Returns the hosts of a region whose gateways run from the start, the numbered ones first.
 fn running_hosts(
     scenario: &Scenario,

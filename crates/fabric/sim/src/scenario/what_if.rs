@@ -9,6 +9,8 @@ use super::{Scenario, Span, StepSpec, time::End};
 /// The default start time. By then, the gateways have found each other, and clients have sent
 /// requests for a while.
 const AT: Duration = Duration::from_secs(20);
+/// The `ping_interval` of Choria's broker, which is also the default of NATS.
+const BROKER_PING: Duration = Duration::from_secs(120);
 
 /// The reason why a step in the short form is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -55,13 +57,14 @@ impl Scenario {
     /// The name is a region, a gateway, or two of them, such as `eu-us`. `down` kills processes or
     /// cuts links. `silent` does the same without notifying the peers. `flap` cuts and restores
     /// links repeatedly. `drain` and `pause` affect gateways, and `broker` stops the broker of a
-    /// region.
+    /// region. The brokers get the timers of real ones, because the steps are meant as a prediction.
     ///
     /// Returns [`WhatIfError`] for the first invalid step. In this case, no step is added.
     pub fn what_if(&mut self, text: &str) -> Result<(), WhatIfError> {
         let parse = |part: &str| self.one_what_if(part.trim());
         let steps = text.split(',').map(parse).collect::<Result<Vec<_>, _>>()?;
         self.step.extend(steps.into_iter().map(|step| Spanned::new(0..0, step)));
+        self.broker_ping.get_or_insert(Span(BROKER_PING));
         Ok(())
     }
 

@@ -87,6 +87,7 @@ pub(super) fn scenario(seed: u64, shape: &Shape, features: Features) -> Scenario
         seeds: vec![seed],
         run_for: Span(END),
         settle: Some(Span(SETTLE)),
+        broker_ping: None,
         links,
         gateway,
         traffic: Some(traffic),
@@ -150,6 +151,8 @@ pub(super) fn scenario(seed: u64, shape: &Shape, features: Features) -> Scenario
     if features.searches == Searches::Shops {
         draw.open_and_close_shops(&mut scenario);
     }
+    // Steps choose their nodes without regard to the size of the region.
+    scenario.remove_unknown_nodes();
     scenario
 }
 

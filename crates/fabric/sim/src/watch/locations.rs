@@ -57,6 +57,7 @@ impl Locations {
 impl Watch {
     pub(crate) fn add_place(&mut self, slot: Slot, config: &Config) {
         self.policies.add(slot, config.region.clone());
+        self.gateways.insert(config.gateway.clone(), config.region.clone());
         let exports = self.locations.exports.entry(config.region.clone()).or_default();
         exports.extend(config.export.iter().cloned());
     }
@@ -195,7 +196,7 @@ impl Watch {
     }
 
     /// Returns the nodes that offer a service.
-    pub(super) fn serving(&self, agent: &Agent) -> impl Iterator<Item = &Identity> {
+    pub(crate) fn serving(&self, agent: &Agent) -> impl Iterator<Item = &Identity> {
         self.nodes.iter().filter_map(|(node, (region, _))| {
             let region = self.regions.get(*region)?;
             self.locations.services.get(region)?.contains(agent).then_some(node)

@@ -12,6 +12,10 @@ use crate::{message::number_of, trust::Client};
 /// The time in which directly joined regions may receive a request twice: until two beacons are
 /// sent and the adverts have spread.
 const NATIVE_GRACE: Duration = Duration::from_secs(8);
+/// The time for which a client waits for the answers to a broadcast.
+const BROADCAST_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time for which a client waits for the answers of named nodes, or of a service.
+const DIRECTED_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A request that a client is about to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,6 +95,13 @@ impl SentRequest {
     pub(crate) fn client(&self) -> Client<'_> {
         Client { region: &self.region, ca: &self.ca }
     }
+
+    /// Returns the nodes that answered while the client still waited.
+    pub fn in_time(&self) -> impl Iterator<Item = &Identity> {
+        let timeout =
+            if self.whom == Recipients::AllNodes { BROADCAST_TIMEOUT } else { DIRECTED_TIMEOUT };
+        self.delays.iter().filter(move |(_, delay)| **delay <= timeout).map(|(node, _)| node)
+    }
 }
 
 impl Watch {
@@ -146,15 +157,15 @@ impl Watch {
 
     /// Returns true if a request is not meant to reach a region: that and the client's are two spokes,
     /// or one of them lacks the collective.
-    pub(super) fn separates(&self, asked: &SentRequest, to: &RegionId) -> bool {
+    pub(crate) fn separates(&self, asked: &SentRequest, to: &RegionId) -> bool {
         let lacks = |region: &RegionId| self.locations.lacks(region, &asked.collective);
         self.spokes.separates(&asked.region, to)
             || (asked.region != *to && (lacks(&asked.region) || lacks(to)))
     }
 
-    /// Returns true if all addressed nodes have answered.
+    /// Returns true if all addressed nodes have answered in time.
     pub fn is_complete(&self, asked: &SentRequest) -> bool {
-        asked.answers.len() as u64 >= self.expected(asked)
+        asked.in_time().count() as u64 >= self.expected(asked)
     }
 
     /// Returns the number of nodes in a region.

@@ -17,12 +17,15 @@ use crate::{
     broker::{Broker, ConnectionId, Side},
     message,
     process::Generation,
+    scenario::node_name,
     trust::Client,
     watch::{Invariant, Question},
 };
 
-/// The minimum and the maximum pause between two attempts to connect to a broker.
+/// The minimum and the maximum pause between two attempts to connect to a broker without real timers.
 const RECONNECT: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
+/// The time in which a gateway notices that its broker has closed the connection.
+const NOTICE: Duration = Duration::from_millis(1);
 
 /// A command from a gateway to its broker.
 #[derive(Debug)]
@@ -53,7 +56,7 @@ impl World {
     /// # Panics
     /// Does not panic, because each region name makes a valid identity.
     pub fn add_region(&mut self, region: &RegionId, nodes: usize, responses: NodeResponses) {
-        let name = |n: usize| format!("n{n}.{region}.example.net");
+        let name = |n| node_name(n, region.as_str());
         let identity = |n| Identity::try_from(name(n)).expect("a region is a plain token");
         let mut broker = Broker::new((1..=nodes).map(identity).collect());
         broker.answer = responses.within;
@@ -73,6 +76,9 @@ impl World {
         broker.up = false;
         for slot in broker.connected() {
             self.lose_broker(slot);
+        }
+        if self.broker_ping.is_some() {
+            self.disconnect_all_nodes(region);
         }
         self.watch.broker_runs(region, Duration::MAX);
         self.interrupt_searches(region);
@@ -97,7 +103,7 @@ impl World {
         if self.process_mut(slot).connection.take().is_some() {
             // Frames that are on their way to this gateway go on to a sibling.
             self.watch.routes.change(self.now);
-            self.schedule(slot, Duration::from_millis(1), Event::BrokerDown);
+            self.schedule(slot, NOTICE, Event::BrokerDown);
             self.retry_broker(slot);
         }
     }
@@ -173,12 +179,14 @@ impl World {
         let (region, now) = (self.region_of(slot), self.now);
         let full = self.process(slot).full;
         let Some(broker) = self.brokers.get_mut(&region).filter(|broker| broker.up && !full) else {
+            self.process_mut(slot).failed_connects += 1;
             return self.retry_broker(slot);
         };
         let connection = broker.connect(slot);
         let server = server_info(broker.server_name(slot, region.as_str()), broker.max_payload);
         let process = self.process_mut(slot);
         process.connection = Some(connection);
+        process.failed_connects = 0;
         (process.to_broker, process.from_broker) = (now, now);
         let event = Box::new(Event::BrokerUp(server));
         // The TCP handshake and the greeting of the server need four trips.
@@ -213,7 +221,12 @@ impl World {
 
     fn retry_broker(&mut self, slot: Slot) {
         let generation = self.process(slot).generation;
-        let delay = self.chance.brokers.between(RECONNECT.0, RECONNECT.1);
+        let delay = if self.broker_ping.is_some() {
+            // The gateway must learn of the lost connection before the next one.
+            self.backoff(self.process(slot).failed_connects).max(NOTICE)
+        } else {
+            self.chance.brokers.between(RECONNECT.0, RECONNECT.1)
+        };
         self.after(delay, QueuedEvent::Connect { slot, generation });
     }
 

@@ -4,24 +4,39 @@ use std::time::Duration;
 
 use antiphon_core::{BrokerPing, Event, GatewayId};
 
-use super::{QueuedEvent, Slot, World};
+use super::{Ending, QueuedEvent, Slot, World, broker_timers::SOCKET_BYTES};
+use crate::broker::ConnectionId;
 
 /// The time after which a broker gives up a dead connection, as with `ping_interval: "5s"`.
 const HELD_FOR: Duration = Duration::from_secs(15);
 
 impl World {
-    /// Makes the broker keep the subscriptions of a gateway that is about to die.
-    pub(super) fn keep_dead_connection(&mut self, slot: Slot) {
+    /// Makes the broker keep the subscriptions of a gateway that is about to die, unless it notices that.
+    pub(super) fn keep_dead_connection(&mut self, slot: Slot, ending: Ending) {
+        let held_for = match ending {
+            Ending::Reset => None,
+            Ending::Silent => self.time_until_stale(),
+            Ending::Unnoticed => self.time_until_stale().or(Some(HELD_FOR)),
+        };
         let region = self.region_of(slot);
-        if self.brokers.get_mut(&region).is_some_and(|broker| broker.keep_dead(slot)) {
-            self.after(HELD_FOR, QueuedEvent::DeadConnectionEnds(slot));
+        if let Some(held_for) = held_for
+            && let Some(broker) = self.brokers.get_mut(&region)
+            && let Some(connection) = broker.keep_dead(slot)
+        {
+            self.after(held_for, QueuedEvent::DeadConnectionEnds { slot, connection });
+            if self.broker_ping.is_some() {
+                let room = self.chance.brokers.within(SOCKET_BYTES);
+                self.process_mut(slot).dead_connection = Some((connection, room));
+                self.process_mut(slot).silent_since = self.now;
+            }
         }
     }
 
-    pub(super) fn end_dead_connection(&mut self, slot: Slot) {
+    pub(super) fn end_dead_connection(&mut self, slot: Slot, connection: ConnectionId) {
+        self.process_mut(slot).dead_connection.take_if(|(dead, _)| *dead == connection);
         let region = self.region_of(slot);
         if let Some(broker) = self.brokers.get_mut(&region) {
-            broker.drop_dead(slot);
+            broker.drop_dead(connection);
         }
     }
 

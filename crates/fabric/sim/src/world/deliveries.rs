@@ -150,7 +150,8 @@ impl World {
         let Message { subject, mark, payload, .. } = message;
         for (slot, connection, subscription) in gateways {
             if self.process(slot).connection != Some(connection) {
-                continue; // A dead connection swallows the message.
+                self.swallow(slot, connection, payload);
+                continue;
             }
             let message = FromBroker {
                 subject: subject.to_owned(),

@@ -222,6 +222,7 @@ impl World {
             let receiver = config.gateway.clone();
             if frame.end.to == config.region && self.process(from).config.region != config.region {
                 self.watch.routed(self.now, &self.network, frame, slot);
+                self.watch.note_route(self.now, frame);
             }
             self.watch.arrived(self.now, &receiver, (from, *epoch, *number), frame);
         }

@@ -21,7 +21,7 @@ const VERIFYING: Duration = Duration::from_micros(400);
 pub enum Ending {
     /// The operating system resets its connections.
     Reset,
-    /// The whole host fails, so its peers are not notified.
+    /// The whole host fails, so its peers are not notified. Neither is a broker with real timers.
     Silent,
     /// The same, and the broker keeps the gateway in its queue groups for a while.
     Unnoticed,
@@ -46,6 +46,7 @@ impl World {
         process.due = None;
         process.paused = None;
         process.powered_off = false;
+        process.failed_connects = 0;
         let clocks = process.clocks(now);
         let micros = u64::try_from(clocks.unix.as_micros()).unwrap_or(u64::MAX);
         // Each real process has a key of its own. After a wrong clock, that distinguishes the adverts
@@ -80,6 +81,9 @@ impl World {
         }
         self.watch.routes.host_disturbed(self.now, slot);
         self.publish_record(slot);
+        if let Some((connection, _)) = self.process(slot).dead_connection {
+            self.reset_dead_connection(slot, connection);
+        }
         self.after(Duration::from_millis(2), QueuedEvent::Connect { slot, generation });
         self.schedule(slot, Duration::ZERO, Event::Tick);
     }
@@ -133,9 +137,7 @@ impl World {
         for link in self.links.of(slot) {
             self.drop_end(link, slot, ending);
         }
-        if ending == Ending::Unnoticed {
-            self.keep_dead_connection(slot);
-        }
+        self.keep_dead_connection(slot, ending);
         let region = self.region_of(slot);
         if let Some(broker) = self.brokers.get_mut(&region) {
             broker.disconnect(slot);
@@ -210,6 +212,7 @@ impl World {
         let process = self.process_mut(slot);
         if process.is_alive() && process.paused.is_none() {
             process.paused = Some(std::collections::VecDeque::new());
+            self.await_stale_connection(slot);
         }
     }
 
