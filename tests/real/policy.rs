@@ -121,7 +121,7 @@ async fn halted(fabric: &Fabric) {
     let said = String::from_utf8_lossy(&missed.stderr).into_owned();
     assert_eq!(missed.status.code(), Some(2), "{said}");
     assert!(said.contains("no node of regions ap, eu answered"), "{said}");
-    until(fabric, "us-1", "status", "collective mcollective: halted in eu by").await;
+    until(fabric, "us-1", "status", "collective mcollective: halted by").await;
     let subject = "explain mcollective.broadcast.agent.discovery";
     let (explained, code) = say(fabric, "us-1", subject).await;
     assert!(code == Some(2) && explained.contains("drill"), "{explained}");

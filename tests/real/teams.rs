@@ -81,7 +81,7 @@ async fn halts_stay_with_their_region(fabric: &Fabric) {
         async || (!at(fabric, "eu-1", "halt list").await.1.contains("ap-1")).then_some(());
     assert!(wait::until(PATIENCE, has_lift).await.is_some());
     let (code, out, _) = at(fabric, "eu-1", "explain mcollective.broadcast.agent.x").await;
-    assert!(code == 2 && out.contains("halted in region eu"), "{out}");
+    assert!(code == 2 && out.contains("halted by") && out.contains("of region eu"), "{out}");
     assert_eq!(at(fabric, "eu-1", "resume --collective mcollective").await.0, 0);
 }
 

@@ -418,7 +418,7 @@ fn describe_alarm(alarm: &Alarm) -> String {
             format!("{gateway} violates the link protocol: {what}")
         }
         Alarm::Halted { what, region, by, reason } => {
-            format!("{what}: halted in {region} by {by}{}", because(reason))
+            format!("{what}: halted by {by} of region {region}{}", because(reason))
         }
         Alarm::LinkOrderedDown { between: [_, other], region, by, reason } => {
             let because = because(reason);

@@ -219,10 +219,10 @@ impl std::fmt::Display for Rejection {
                 "an export rule of this region names callers, and this one is not verified",
             ),
             Self::Halted { region, by, reason } if reason.is_empty() => {
-                write!(f, "halted in region {region} by {by}")
+                write!(f, "halted by {by} of region {region}")
             }
             Self::Halted { region, by, reason } => {
-                write!(f, "halted in region {region} by {by}: {reason}")
+                write!(f, "halted by {by} of region {region}: {reason}")
             }
             Self::RateLimited => f.write_str("the caller exceeds its rate limit"),
             // The age of the hints depends on when this text is shown, so it is not part of it.
