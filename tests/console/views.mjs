@@ -213,6 +213,22 @@ await test("a late update of the previous page does not undo a choice", async ()
   await tab.close();
 });
 
+await test("a page that gets no updates turns grey, and shows the time of its data", async () => {
+  const tab = await context.newPage();
+  await tab.goto(at("/"));
+  // The requests of the page now hang.
+  await tab.route(at("/"), () => {});
+  const filter = () => tab.locator("main").evaluate((main) => getComputedStyle(main).filter);
+
+  await tab.getByRole("alert").filter({ hasText: /does not respond.* from \d\d:\d\d:\d\d UTC/ }).waitFor();
+
+  assert.equal(await filter(), "grayscale(1)");
+  await tab.unroute(at("/"));
+  await tab.locator("#state", { hasText: "UTC, through" }).waitFor();
+  assert.equal(await filter(), "none");
+  await tab.close();
+});
+
 await test("messages and requests appear without a reload", async () => {
   await page.getByRole("link", { name: "Requests" }).click();
   assert.equal(await lab("antiphon ping --lab LAB --region eu --timeout 5"), "0");

@@ -1,6 +1,7 @@
 //! Tests that compare what operators see with what has really happened, in a fabric with a hub.
 
 mod fabric;
+mod nodes;
 mod views;
 
 use std::fs;
@@ -9,7 +10,8 @@ use toml::Table;
 
 use self::{
     fabric::{HUBS, HubFabric, PATIENCE, Printed},
-    views::assert_views,
+    nodes::{NodeCase, assert_node},
+    views::{assert_views, until_page},
 };
 use crate::real::{guide::links_and_http, partial::Console};
 
@@ -50,33 +52,87 @@ async fn views_agree_with_each_failure() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trace_and_explain_begin_with_the_state_of_a_node() {
-    let mut fabric = HubFabric::up().await;
-    fabric.until_prints(AP, "nodes", 0, &["n1.ap", "n1.eu", "n1.shop", "n1.us"]).await;
-    let node = fabric.nodes.get_mut("us").unwrap();
-    node.terminate();
-    node.end(PATIENCE).await.unwrap();
+async fn views_agree_about_each_node() {
+    // With this interval, gateways wait a whole minute for a node that may be changing servers.
+    let mut fabric = HubFabric::up_with("[hints]\npoll = '1m'").await;
+    fabric.add_node("crashed", "us", &["mcollective"]);
+    fabric.add_node("both", "eu", &["mcollective", "private"]);
+    fabric.add_node("hidden", "eu", &["private"]);
+    let names = ["n1.ap", "n1.eu", "n1.shop", "n1.us", "crashed.us", "both.eu"];
+    fabric.until_prints(AP, "nodes", 0, &names).await;
+    let console = Console::start(fabric.command(AP, "console --no-open --port 0")).await;
 
-    for command in ["trace", "explain"] {
-        for (node, code, state) in [
-            ("n1.ap.example.net", 0, "connected in ap"),
-            ("n1.shop.example.net", 0, "connected in shop"),
-            ("n1.us.example.net", 2, "offline in us: stopped"),
-            ("n1.su.example.net", 2, "not in the node lists of ap, eu, shop, us"),
-            ("n1.eu.example.net --collective other", 2, "not in the collective other"),
-        ] {
-            fabric.until_prints(AP, &format!("{command} {node}"), code, &[state]).await;
-        }
+    fabric.nodes.get_mut("crashed.us").unwrap().kill();
+    let first = fabric.until(AP, "explain crashed.us.example.net", |it| it.code == 2).await.text;
+    assert!(first.contains("disconnected") && !first.contains("disconnected 1m"), "{first}");
+    fabric.until_prints(AP, "nodes", 0, &["disconnected "]).await;
+    let stopped = fabric.nodes.get_mut("n1.us").unwrap();
+    stopped.terminate();
+    stopped.end(PATIENCE).await.unwrap();
+    let policy = "[[accept]]\nname = 'closed'\nfrom = ['ap']\neffect = 'deny'\n";
+    fs::write(fabric.folder().join("closed.toml"), policy).unwrap();
+    fabric.until_prints("shop-broker1", "policy apply closed.toml", 0, &[]).await;
+
+    let (usual, connected, left) = ("mcollective", Some("connected"), Some("left"));
+    for (node, collective, words, listed, replies) in [
+        ("crashed.us", usual, "offline in us: disconnected", left, false),
+        ("n1.us", usual, "offline in us: stopped", left, false),
+        ("n1.ap", usual, "connected in ap", connected, true),
+        ("n1.eu", usual, "connected in eu", connected, true),
+        ("n1.su", usual, "not in the node lists of ap, eu, shop, us", None, false),
+        ("n1.shop", usual, "shop refuses the request", connected, false),
+        ("both.eu", "private", "its region eu does not export the collective", connected, false),
+        ("hidden.eu", "private", "the collective private is not exported by ap, eu", None, false),
+    ] {
+        assert_node(&fabric, &console, NodeCase { node, collective, words, listed, replies }).await;
     }
+    fabric.run(AP, "req rpcutil ping -I n1.us.example.net --timeout 1 --config CLIENT").await;
+    until_page(&console, "/requests", |page| page.contains("no reply from the node")).await;
     for (line, code) in [
         ("trace n1.ap.example.net --deliver --client CLIENT", 0),
         ("trace n1.us.example.net --deliver --client CLIENT", 2),
-        ("explain n1.shop.example.net --what-if down:eu", 2),
+        ("explain n1.eu.example.net --what-if down:ap-eu", 2),
         ("explain --collective mcollective --identity n1.us.example.net", 0),
         ("explain mcollective.node.n1.su.example.net", 0),
     ] {
         fabric.until_prints(AP, line, code, &[]).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn console_states_only_what_it_has_evidence_for() {
+    let mut fabric = HubFabric::up().await;
+    fabric.until_prints(AP, "nodes", 0, &["n1.ap", "n1.eu", "n1.shop", "n1.us"]).await;
+    let console = Console::start(fabric.command(AP, "console --no-open --port 0")).await;
+
+    fabric.gateways[AP].pause();
+    until_page(&console, "/", |page| page.contains("No answer since")).await;
+    fabric.until_prints(HUBS[0], "trace ap", 2, &[]).await;
+    fabric.gateways[AP].resume();
+    fabric.until_prints(AP, "trace us", 0, &[]).await;
+    let page = until_page(&console, "/", |page| page.contains("receives data again")).await;
+    assert!(!page.contains(": lost</span>"), "{page}");
+
+    fabric.until_prints("us-broker1", "halt --caller nobody --for 1h --reason drill", 0, &[]).await;
+    let page = until_page(&console, "/", |page| page.contains("of region us: drill")).await;
+    assert!(!page.contains("halted in"), "{page}");
+    fabric.gateways.get_mut(HUBS[1]).unwrap().kill();
+    fabric.run("us-broker1", "resume --caller nobody").await;
+    until_page(&console, "/", |page| page.contains("resolved: caller")).await;
+
+    until_page(&console, "/nodes", |page| page.contains("no node is missing<")).await;
+    fabric.relays["us"].iter().for_each(|relay| relay.cut());
+    until_page(&console, "/", |page| page.contains("region us is lost")).await;
+    let page = until_page(&console, "/nodes", |page| page.contains("Connected")).await;
+    assert!(!page.contains("no node is missing<"), "{page}");
+
+    let request = "req rpcutil ping -I n1.eu.example.net --config CLIENT";
+    fabric.until_prints(AP, request, 0, &[]).await;
+    let has_no_problem = |page: &str| {
+        let newest = page.split("</tr>").find(|row| row.contains("rpcutil ping"));
+        newest.is_some_and(|row| row.ends_with(r#"data-name="problems">none</td>"#))
+    };
+    until_page(&console, "/requests", has_no_problem).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

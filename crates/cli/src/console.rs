@@ -6,6 +6,7 @@
 //! `url`. `server` returns pages, and their script fetches them again every second.
 
 mod access;
+mod alarms;
 mod cache;
 mod commands;
 mod events;
@@ -15,6 +16,7 @@ mod history;
 mod node_events;
 mod page;
 mod poller;
+mod recovery;
 mod server;
 mod source;
 mod traffic;

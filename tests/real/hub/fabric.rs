@@ -32,7 +32,7 @@ const HUB: &str = "[transit]\nallow = true\n[spokes]\nregions = ['shop']";
 
 pub(super) struct HubFabric {
     pub(super) gateways: BTreeMap<String, Process>,
-    /// The node of each region.
+    /// The nodes, by their names without `.example.net`.
     pub(super) nodes: BTreeMap<String, Process>,
     pub(super) brokers: BTreeMap<String, NatsServer>,
     /// The relays through which each region dials the hub's gateways.
@@ -68,13 +68,22 @@ impl HubFabric {
 
     /// Starts all processes.
     pub(super) async fn up() -> Self {
+        Self::up_with("").await
+    }
+
+    /// Starts all processes. These sections replace the usual ones in the files of the gateways.
+    pub(super) async fn up_with(sections: &str) -> Self {
+        let sections: Table = sections.parse().unwrap();
         let mut fabric = Self::empty().await;
         for region in REGIONS {
             fabric.add_region(region).await;
         }
         let ports = HUBS.map(|_| links_and_http());
         for (hub, (port, sibling)) in HUBS.iter().zip(ports.iter().zip(ports.iter().rev())) {
-            let change = |file: &mut Table| file.extend(HUB.parse::<Table>().unwrap());
+            let change = |file: &mut Table| {
+                file.extend(HUB.parse::<Table>().unwrap());
+                file.extend(sections.clone());
+            };
             fabric.install(hub, *port, &format!("--seed localhost:{sibling}"), change).await;
         }
         for region in ["ap", "shop", "us"] {
@@ -91,6 +100,7 @@ impl HubFabric {
             let change = |file: &mut Table| {
                 let link = file["link"].as_table_mut().unwrap();
                 link.extend([("reach".into(), "siblings".into()), ("dial".into(), dial.into())]);
+                file.extend(sections.clone());
             };
             fabric.install(&format!("{region}-broker1"), links_and_http(), &options, change).await;
             fabric.relays.insert(region.to_owned(), relays);
@@ -107,25 +117,36 @@ impl HubFabric {
         let host = self.ca.write("localhost", &Subject::host("localhost"));
         let broker =
             NatsServer::start(&format!("server_name: {region}\n{}", tls_section(&host))).await;
-        let common = format!(
-            "collectives = ['mcollective']\n[broker]\nservers = ['tls://localhost:{}']\n",
-            broker.port()
-        );
         let user = self.lab.lab.manifest().client;
         let client = format!(
-            "region = '{region}'\n{common}[security.v1]\ncertificate = {:?}\nkey = {:?}\nca = 'ca.pem'\n",
-            user.certificate, user.key
+            "region = '{region}'\ncollectives = ['mcollective']\n\
+             [broker]\nservers = ['tls://localhost:{}']\n\
+             [security.v1]\ncertificate = {:?}\nkey = {:?}\nca = 'ca.pem'\n",
+            broker.port(),
+            user.certificate,
+            user.key
         );
         fs::write(self.folder().join(format!("{region}.client.toml")), client).unwrap();
+        self.brokers.insert(region.to_owned(), broker);
+        self.add_node("n1", region, &["mcollective"]);
+    }
+
+    /// Starts the node `HOST.REGION.example.net`.
+    pub(super) fn add_node(&mut self, host: &str, region: &str, collectives: &[&str]) {
+        let name = format!("{host}.{region}");
+        let files = self.ca.write(&name, &Subject::host("localhost"));
         let node = format!(
-            "identity = 'n1.{region}.example.net'\n{common}\
+            "identity = '{name}.example.net'\ncollectives = {collectives:?}\n\
+             [broker]\nservers = ['tls://localhost:{}']\n\
              tls = {{ certificate = {:?}, key = {:?}, ca = 'ca.pem' }}\n[security.v1]\nca = 'ca.pem'\n\
              [backends]\nsimulated = true\n[authorization]\nenabled = false\n",
-            host.certificate, host.key
+            self.brokers[region].port(),
+            files.certificate,
+            files.key
         );
-        fs::write(self.folder().join(format!("{region}.node.toml")), node).unwrap();
-        self.nodes.insert(region.to_owned(), self.spawn("node", &format!("{region}.node")));
-        self.brokers.insert(region.to_owned(), broker);
+        fs::write(self.folder().join(format!("{name}.toml")), node).unwrap();
+        let process = self.spawn("node", &name);
+        self.nodes.insert(name, process);
     }
 
     /// Writes the file of a gateway with `config new` and these options, changes it, and starts the gateway.

@@ -88,15 +88,27 @@ async fn assert_last_request(fabric: &HubFabric, at: &str, lost: &[&str]) {
 /// No gateway is ever restarted in these tests.
 async fn assert_console(console: &Console, lost: &[&str]) {
     for (path, words) in [("/", ": problem"), ("/nodes", ":")] {
-        let is_right = |page: &String| {
+        let is_right = |page: &str| {
             let is_named =
                 |region: &&str| page.to_lowercase().contains(&format!("region {region}{words}"));
-            page.contains("</html>")
-                && !page.contains("was restarted")
+            !page.contains("was restarted")
                 && REGIONS.into_iter().filter(is_named).eq(lost.iter().copied())
         };
-        let shown = wait::until(PATIENCE, async || Some(console.page(path).await).filter(is_right));
-        assert!(shown.await.is_some(), "{path} with {lost:?} lost:\n{}", console.page(path).await);
+        until_page(console, path, is_right).await;
+    }
+}
+
+/// Loads a page of the console until the function accepts it, and returns it.
+pub(super) async fn until_page(
+    console: &Console,
+    path: &str,
+    accepts: impl Fn(&str) -> bool,
+) -> String {
+    let is_right = |page: &String| page.contains("</html>") && accepts(page);
+    let shown = wait::until(PATIENCE, async || Some(console.page(path).await).filter(is_right));
+    match shown.await {
+        Some(page) => page,
+        None => panic!("{path}:\n{}", console.page(path).await),
     }
 }
 

@@ -176,7 +176,7 @@ pub const SPECIFIC: &[ExitCodes] = &[
             ),
             (
                 Problem,
-                "they do not, or the named node is offline, is in no list, or did not reply to the ping",
+                "they do not, or a request would not reach the named node, or it did not reply to the ping",
             ),
             (Unanswered, "the gateway does not reply"),
             (Usage, "an option is invalid"),

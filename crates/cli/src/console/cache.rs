@@ -1,12 +1,17 @@
 //! A cache for slow answers. It returns the last answer while the next one is on its way.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
 use tokio::{
     sync::watch,
     task::JoinError,
     time::{Instant, timeout},
 };
+
+use crate::{output::summary::Detail, source::view::View};
 
 /// Longest time that a page waits for a new answer.
 const PATIENCE: Duration = Duration::from_millis(80);
@@ -75,6 +80,40 @@ impl<T: Send + Sync + 'static> CachedAnswer<T> {
         // If the new answer is late, the last one is returned.
         let _late = timeout(PATIENCE, answered).await.is_err();
         self.state.borrow().answer.clone()
+    }
+}
+
+/// The cache for the details of the request or node that was shown last, with its name.
+#[derive(Debug)]
+pub(super) struct CachedDetails<T>(Mutex<(String, Arc<CachedAnswer<T>>)>);
+
+impl<T> Default for CachedDetails<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<T: Send + Sync + 'static> CachedDetails<T> {
+    /// Returns the details for a name. Only a large fabric uses the cache: pages are made again every
+    /// second, which is too often to ask hundreds of gateways.
+    pub(super) async fn get(
+        &self,
+        name: &str,
+        view: &View,
+        ask: impl Future<Output = Result<T, String>> + Send + 'static,
+    ) -> Option<Arc<Result<T, String>>> {
+        match view.detail() {
+            Detail::Whole => Some(Arc::new(ask.await)),
+            Detail::Summary => self.of(name).get(view.period(Duration::ZERO), ask).await,
+        }
+    }
+
+    fn of(&self, name: &str) -> Arc<CachedAnswer<T>> {
+        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.0 != name {
+            *last = (name.to_owned(), Arc::default());
+        }
+        Arc::clone(&last.1)
     }
 }
 

@@ -3,6 +3,11 @@
 // It holds no connection open, because a browser allows only six to one server, for all its tabs together.
 
 const PERIOD = 1000;
+// The time without an update after which the page is marked as old, and that after which a request is given up.
+const OLD_AFTER = 5000;
+const TIMEOUT = 20000;
+// The time of the last update.
+let updated = Date.now();
 // The address of the page that is shown. The browser's address differs while the next page loads.
 let shown = location.pathname + location.search;
 // The markup of each part of that page as it was last received, by id.
@@ -71,11 +76,23 @@ function update(fresh) {
   const before = parts;
   parts = partsOf(fresh);
   edited = document.activeElement;
+  updated = Date.now();
   delete document.body.dataset.lost;
   if ([...before.keys()].join() !== [...parts.keys()].join()) return morph(document.body, fresh.body);
   for (const [id, markup] of parts) {
     if (markup !== before.get(id)) morph(document.getElementById(id), fresh.getElementById(id));
   }
+}
+
+// Greys out the page, and shows the time of its data instead of the green mark. The next update undoes both.
+function markOld() {
+  if ("lost" in document.body.dataset) return;
+  document.body.dataset.lost = "";
+  const state = document.getElementById("state");
+  const line = Object.assign(document.createElement("p"), { className: "live problem", role: "alert" });
+  line.textContent = `The console does not respond. This data is from ${state.querySelector("[data-at]").dataset.at} UTC`;
+  state.replaceChildren(line);
+  parts.set("state", "");
 }
 
 async function poll() {
@@ -87,13 +104,13 @@ async function poll() {
 }
 
 // Returns the page at an address, or nothing if the server is unreachable or answers with an error.
-async function load(address, onError = () => (document.body.dataset.lost = "")) {
+async function load(address, onError = markOld) {
   try {
-    const answer = await fetch(address);
+    const answer = await fetch(address, { signal: AbortSignal.timeout(TIMEOUT) });
     if (answer.ok) return new DOMParser().parseFromString(await answer.text(), "text/html");
     onError();
   } catch {
-    document.body.dataset.lost = "";
+    markOld();
   }
 }
 
@@ -112,6 +129,7 @@ async function go(address, how = "pushState") {
   if (!fresh) return;
   shown = location.pathname + location.search;
   document.title = fresh.title;
+  updated = Date.now();
   parts = partsOf(fresh);
   // After Back, the field with the focus still has the value of the later page.
   edited = how === "popstate" ? null : document.activeElement;
@@ -183,3 +201,4 @@ document.addEventListener("input", (event) => {
 
 addEventListener("popstate", () => go(location.pathname + location.search, "popstate"));
 setTimeout(poll, PERIOD);
+setInterval(() => Date.now() - updated > OLD_AFTER && markOld(), PERIOD);

@@ -39,11 +39,10 @@ pub(super) fn at_start(fabric: &Fabric) -> Vec<Event> {
         .collect()
 }
 
-/// Returns the changes from `before` to `now`.
+/// Returns the changes of gateways and links from `before` to `now`.
 pub(super) fn between(before: &Fabric, now: &Fabric) -> Vec<Event> {
     let mut texts = gateways(before, now);
     texts.extend(links(before, now));
-    texts.extend(alarms(before, now));
     texts.into_iter().map(|(mark, text)| Event { at: now.at, mark, text }).collect()
 }
 
@@ -114,21 +113,6 @@ fn describe_links([region, other]: [&RegionId; 2], all: &[&Link]) -> (Mark, Stri
         up if up == all.len() => (Mark::Good, format!("{what}: all links up")),
         up => (Mark::Warning, format!("{what}: {up} of {} links up", all.len())),
     }
-}
-
-fn alarms(before: &Fabric, now: &Fabric) -> Vec<(Mark, String)> {
-    let new = now.alarms.iter().filter(|(text, _)| !before.alarms.contains_key(*text));
-    // An alarm also vanishes with the last report of a dead gateway, which resolves nothing.
-    let is_resolved = |text: &&String| {
-        let raisers = before.gateways().map(|(_, gateway)| gateway);
-        raisers
-            .filter(|gateway| gateway.alarms.as_ref().is_some_and(|all| all.contains(*text)))
-            .filter_map(|gateway| now.gateway(gateway.name.as_str()))
-            .any(|(_, gateway)| gateway.alarms.is_some())
-    };
-    let over = before.alarms.keys().filter(|text| !now.alarms.contains_key(*text));
-    let over = over.filter(is_resolved).map(|text| (Mark::Good, format!("resolved: {text}")));
-    new.map(|(text, mark)| (*mark, text.clone())).chain(over).collect()
 }
 
 #[cfg(test)]

@@ -302,9 +302,12 @@ fn finding(alarm: &Alarm) -> Finding {
     Finding::of(&Fault::Alarm(alarm))
 }
 
-/// Returns the alarms of all gateways without duplicates.
+/// Returns the alarms of all gateways without duplicates. The last report of a silent gateway does not
+/// count, because its alarms may have ended.
 pub(super) fn alarms(now: &View, wanted: impl Fn(&Alarm) -> bool) -> BTreeMap<String, Mark> {
+    let silent: BTreeSet<_> = now.silent.iter().map(|silent| &silent.gateway).collect();
     now.reports()
+        .filter(|report| !silent.contains(&report.core.gateway))
         .flat_map(Report::alarms)
         .filter(|alarm| wanted(alarm))
         .map(finding)

@@ -12,6 +12,7 @@ use antiphon_core::{GatewayId, NodeChangesView};
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 
 use super::{
+    alarms::OpenAlarms,
     events::{self, Event},
     fabric::Fabric,
     node_events::NodeEvents,
@@ -37,6 +38,7 @@ pub(super) struct History {
     bytes: usize,
     /// Events of the fabric, the newest last.
     events: VecDeque<Event>,
+    alarms: OpenAlarms,
     /// Starts and stops of nodes.
     programs: NodeEvents,
     /// New states of autonomous agents.
@@ -54,8 +56,9 @@ impl History {
             self.events.push_back(Event { at: fabric.at, mark: Mark::Good, text });
         }
         let changed = is_resumed || self.last.as_ref().is_none_or(|last| last.differs(fabric));
+        let alarms = self.alarms.take(fabric);
         self.events.extend(match &self.last {
-            Some(last) => events::between(last, fabric),
+            Some(last) => [events::between(last, fabric), alarms].concat(),
             None => events::at_start(fabric),
         });
         if changed || fabric.at >= self.kept.saturating_add(QUIET) {

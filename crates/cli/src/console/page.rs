@@ -138,13 +138,15 @@ fn warnings(lines: &[String]) -> Html {
 /// Returns a line that shows how current the page is.
 fn state(now: &Now, url: &PageUrl) -> Html {
     let asked = now.view.asked.as_str();
+    // The script shows this time if the console stops responding.
+    let at = clock(now.fabric.at);
     html! {
         @if let Some(trouble) = &now.trouble {
-            p class="live problem" role="status" { (mark(Mark::Problem)) "No answer since " (clock(now.fabric.at)) " UTC" span class="why" { (trouble) } }
+            p class="live problem" role="status" data-at=(at) { (mark(Mark::Problem)) "No answer since " (at) " UTC" span class="why" { (trouble) } }
         } @else if url.path == "/" && url.get("at").is_some() {
-            p class="live warning" { (mark(Mark::Warning)) "Looking back · " a href=(url.without("at")) { "now" } }
+            p class="live warning" data-at=(at) { (mark(Mark::Warning)) "Looking back · " a href=(url.without("at")) { "now" } }
         } @else {
-            p class="live" { (mark(Mark::Good)) (clock(now.fabric.at)) " UTC, through " (asked) }
+            p class="live" data-at=(at) { (mark(Mark::Good)) (at) " UTC, through " (asked) }
         }
     }
 }

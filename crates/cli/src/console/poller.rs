@@ -13,10 +13,11 @@ use tokio::{
 };
 
 use super::{
-    cache::{CachedAnswer, stopped},
+    cache::{CachedAnswer, CachedDetails, stopped},
     commands::Commands,
     fabric::{Fabric, Frames},
     history::History,
+    recovery::Recovery,
     source::{Live, Source, view},
     traffic::Traffic,
 };
@@ -24,7 +25,10 @@ use crate::{
     Failure,
     check::show::Checked,
     resource::requests::Records,
-    source::{archive::Silent, node_changes::NodeChanges, nodes::FabricNodes, others, view::View},
+    source::{
+        archive::Silent, node_changes::NodeChanges, nodes::FabricNodes, others, view::View,
+        whereabouts::Whereabouts,
+    },
 };
 
 /// Interval at which the connected gateway is polled, short enough to show a lost link at once.
@@ -41,6 +45,9 @@ const GOOD_FOR: Duration = Duration::from_secs(60);
 const AHEAD_MAX: Duration = Duration::from_secs(60);
 /// Shortest time over which rates are computed.
 const RATE_SPAN: Duration = Duration::from_secs(5);
+
+/// The trouble while the connected gateway [recovers](Recovery).
+const RECOVERING: &str = "it has just resumed, and the console waits until its links are up";
 
 /// The current data.
 #[derive(Clone, Debug)]
@@ -62,8 +69,8 @@ pub(super) struct Poller {
     pub(super) requests: Arc<CachedAnswer<Records>>,
     pub(super) absent_nodes: Arc<CachedAnswer<FabricNodes>>,
     pub(super) checked: Arc<CachedAnswer<Checked>>,
-    /// The id of the request whose details were shown last, and the cache for them.
-    request: Mutex<(String, Arc<CachedAnswer<Records>>)>,
+    pub(super) request: CachedDetails<Records>,
+    pub(super) node: CachedDetails<Whereabouts>,
     now: watch::Sender<Arc<Now>>,
     history: Mutex<History>,
 }
@@ -94,7 +101,8 @@ impl Poller {
             requests: Arc::default(),
             absent_nodes: Arc::default(),
             checked: Arc::default(),
-            request: Mutex::default(),
+            request: CachedDetails::default(),
+            node: CachedDetails::default(),
             now: watch::Sender::new(now),
             history: Mutex::new(history),
         })
@@ -102,15 +110,6 @@ impl Poller {
 
     pub(super) fn now(&self) -> Arc<Now> {
         Arc::clone(&self.now.borrow())
-    }
-
-    /// Returns the cache for the records of one request.
-    pub(super) fn request(&self, id: &str) -> Arc<CachedAnswer<Records>> {
-        let mut last = self.request.lock().unwrap_or_else(PoisonError::into_inner);
-        if last.0 != id {
-            *last = (id.to_owned(), Arc::default());
-        }
-        Arc::clone(&last.1)
     }
 
     pub(super) fn history(&self) -> MutexGuard<'_, History> {
@@ -167,12 +166,20 @@ impl Poller {
             let silent = first.silent.clone();
             (Frames::of(first), All { reports, silent, asking: None, next: None })
         };
+        let mut recovery = Recovery::new(Instant::now());
         loop {
             ticks.tick().await;
             match self.own(live).await {
                 Ok(own) => {
-                    if own.core.gateway != self.now().view.asked {
-                        // The others have only seemed silent, because the previous gateway was.
+                    let before = self.now();
+                    if let Some(shown) = before.view.reports.first()
+                        && recovery.rejects(&own, shown, Instant::now())
+                    {
+                        self.fail(RECOVERING.to_owned());
+                        continue;
+                    }
+                    if own.core.gateway != before.view.asked || before.trouble.is_some() {
+                        // The others have only seemed silent, because the connected gateway was.
                         all = All::default();
                     }
                     all.ask(self, &own).await;

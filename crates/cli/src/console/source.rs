@@ -21,6 +21,7 @@ use crate::{
     source::nodes::{self, FabricNodes},
     source::spokes::hide_other_spokes,
     source::view::{Scope, View},
+    source::whereabouts::Whereabouts,
 };
 
 /// Longest time for the answer of a gateway that is asked through another one.
@@ -103,6 +104,20 @@ impl Source {
         match self {
             Self::Live(live) => live.absent_nodes().await.map_err(|failure| failure.to_string()),
             Self::File(_) => Err("An archive does not contain the names of nodes.".to_owned()),
+        }
+    }
+
+    /// Returns the entries of a node in the regions' lists. `own` is the connected gateway's report.
+    pub(super) async fn whereabouts(
+        &self,
+        own: &Report,
+        name: &str,
+    ) -> Result<Whereabouts, String> {
+        match self {
+            Self::Live(live) => {
+                live.whereabouts(own, name).await.map_err(|failure| failure.to_string())
+            }
+            Self::File(_) => Ok(Whereabouts::without_lists(name, own, "a file has no node lists")),
         }
     }
 
@@ -198,6 +213,10 @@ impl Live {
         let report = asked.report().await?;
         let wanted = NodesQuery { absent: true, ..NodesQuery::seen_within(GONE_WITHIN, report.at) };
         Box::pin(nodes::query(&asked, &report.core, None, &wanted, PATIENCE)).await
+    }
+
+    async fn whereabouts(&self, own: &Report, name: &str) -> Result<Whereabouts, Failure> {
+        Box::pin(Whereabouts::query(&self.gateway().await?, own, name)).await
     }
 
     async fn explain(&self, asked: &ExplainQuery) -> Result<Answer<Explanation>, Failure> {

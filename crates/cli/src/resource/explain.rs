@@ -9,11 +9,14 @@ use antiphon_core::{
 };
 
 pub use self::document::{Document, document};
-use super::{Total, drops, some};
-use crate::output::{
-    human,
-    summary::{self, Detail},
-    table::{Cell, Column, Table, Tone},
+use super::{Total, drops, some, whereabouts};
+use crate::{
+    output::{
+        human,
+        summary::{self, Detail},
+        table::{Cell, Column, Table, Tone},
+    },
+    source::whereabouts::NodeVerdict,
 };
 
 /// The position of the column `ASKED`.
@@ -32,6 +35,27 @@ pub fn tables(explanation: &Explanation, supposed: &[String]) -> Vec<Table> {
         *head = summary::shorten_cells(head.clone());
         *regions = summary::fold_alike(regions.clone(), "region", ASKED_COLUMN);
     }
+    tables
+}
+
+/// Returns the [`tables`] after the state of the node, if the request is for a node that the user has named.
+#[must_use]
+pub fn tables_with_node(
+    node: Option<&NodeVerdict>,
+    explanation: &Explanation,
+    supposed: &[String],
+) -> Vec<Table> {
+    let mut tables = tables(explanation, supposed);
+    let Some(node) = node else { return tables };
+    // A working route to the node's region must not look like a success.
+    if !node.is_reachable()
+        && let Some(verdict) = tables.first_mut().and_then(|head| head.rows.last_mut()?.last_mut())
+        && verdict.tone == Tone::Good
+    {
+        *verdict = Cell::from(format!("{}, but does not reach the node", verdict.text))
+            .tone(Tone::Problem);
+    }
+    tables.insert(0, whereabouts::table(node));
     tables
 }
 

@@ -10,6 +10,7 @@ use serde::Serialize;
 use super::{
     document::{Header, Timestamp},
     some,
+    whereabouts::departure,
 };
 use crate::{
     output::{
@@ -148,6 +149,7 @@ pub fn rows(found: &FabricNodes, shown: Shown, now: Duration) -> Table {
         Column::numbers("SEEN"),
         Column::words("SERVER"),
         Column::words("COLLECTIVES").if_wide(),
+        Column::words("NOTE"),
     ];
     let table = Table::new(columns);
     let mut table = match shown {
@@ -174,10 +176,20 @@ pub fn rows(found: &FabricNodes, shown: Shown, now: Duration) -> Table {
             ago(node.seen_secs),
             node.server.as_str().into(),
             human::list(&node.collectives).into(),
+            note(node, region, now),
         ]
     };
     table.rows = select(found, shown).into_iter().map(row).collect();
     table
+}
+
+/// Returns what `explain` shows about a node, where that is more than "connected".
+fn note(node: &NodeView, region: &RegionNodes, now: Duration) -> Cell {
+    if region.problem.is_empty() {
+        Cell::optional(departure(node, now))
+    } else {
+        Cell::from("unknown: the list is out of date").tone(Tone::Warning)
+    }
 }
 
 /// The nodes of all regions, or only the missing ones.

@@ -58,7 +58,7 @@ fn row(merged: &Merged, now: Duration) -> Vec<Cell> {
         Cell::optional(recorded_nodes(merged)),
         regions(&outcome).into(),
         answers(outcome.answers()),
-        problems(outcome.problems(), outcome.away()),
+        problems(outcome.problems(), outcome.notes()),
         human::list(from.map(|(region, count)| format!("{region} {count}"))).into(),
         Cell::optional(request.asked.as_ref().map(|asked| &asked.target)),
         seen_as(request),
@@ -79,11 +79,11 @@ fn answers(count: u64) -> Cell {
     if count > 0 { count.into() } else { "-".into() }
 }
 
-fn problems(mut texts: Vec<String>, away: Option<String>) -> Cell {
+fn problems(mut texts: Vec<String>, notes: Option<String>) -> Cell {
     if texts.is_empty() {
-        return Cell::optional(away);
+        return Cell::optional(notes);
     }
-    texts.extend(away);
+    texts.extend(notes);
     Cell::from(texts.join("; ")).tone(Tone::Problem)
 }
 
@@ -128,7 +128,7 @@ pub fn properties(merged: &Merged, outcome: &Outcome, now: Duration) -> Table {
     pairs.extend([
         ("first seen", ago(request.first).into()),
         ("last seen", ago(request.last).into()),
-        ("problems", problems(outcome.problems(), outcome.away())),
+        ("problems", problems(outcome.problems(), outcome.notes())),
     ]);
     Table::pairs(pairs)
 }

@@ -1,4 +1,4 @@
-//! Shows a node's entry in the regions' node lists. `explain` and `trace` begin with it.
+//! Shows a node's entry in the regions' node lists. `explain`, `trace` and the console begin with it.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -16,16 +16,16 @@ use crate::{
     },
     source::{
         nodes::UnknownNodes,
-        whereabouts::{ListedNode, Presence, Whereabouts},
+        whereabouts::{ListedNode, NodeVerdict, Presence, Whereabouts},
     },
 };
 
 /// The most reasons for unavailable lists in a table. The document has all.
 const REASONS_MAX: usize = 10;
 
-/// Returns the table for people. `obstacle` is the reason why a request is not sent to the node.
+/// Returns the table for people.
 #[must_use]
-pub fn table(node: &Whereabouts, obstacle: Option<&str>) -> Table {
+pub fn table(NodeVerdict { whereabouts: node, obstacle }: &NodeVerdict) -> Table {
     let tone = match node.presence() {
         Presence::Connected => Tone::Good,
         Presence::Offline | Presence::Absent => Tone::Problem,
@@ -33,7 +33,7 @@ pub fn table(node: &Whereabouts, obstacle: Option<&str>) -> Table {
     };
     let mut pairs =
         vec![("node", node.name.as_str().into()), ("state", Cell::from(summary(node)).tone(tone))];
-    pairs.extend(obstacle.map(|why| ("problem", Cell::from(why).tone(Tone::Problem))));
+    pairs.extend(obstacle.as_deref().map(|why| ("problem", Cell::from(why).tone(Tone::Problem))));
     let mut by_reason: BTreeMap<&str, Vec<&RegionId>> = BTreeMap::new();
     for unknown in &node.unknown {
         by_reason.entry(&unknown.reason).or_default().push(&unknown.region);
@@ -57,7 +57,9 @@ fn summary(node: &Whereabouts) -> String {
             "not in the node lists of {regions}: check its name, or run this command at a hub, because a site cannot see other sites"
         ),
         (Presence::Absent, Some(regions)) => {
-            format!("not in the node lists of {regions}: check its name, and that it has started")
+            format!(
+                "not in the node lists of {regions}: check its name, that it has started, and that its region exports its collective"
+            )
         }
         (Presence::Unknown, Some(regions)) => {
             format!("unknown: not in the node lists of {regions}, and the others are unavailable")
@@ -69,14 +71,20 @@ fn summary(node: &Whereabouts) -> String {
 }
 
 fn describe(ListedNode { region, node }: &ListedNode, now: Duration) -> String {
+    match departure(node, now) {
+        Some(departure) => format!("offline in {region}: {departure}"),
+        None => format!("connected in {region}"),
+    }
+}
+
+/// Returns how and when a node went offline, or `None` if it is connected.
+pub(super) fn departure(node: &NodeView, now: Duration) -> Option<String> {
     let ago = human::span(now.saturating_sub(Duration::from_secs(node.seen_secs)));
     match node.state {
-        NodeState::Connected => format!("connected in {region}"),
-        NodeState::Silent => {
-            format!("offline in {region}: silent, and disconnected by its broker {ago} ago")
-        }
-        NodeState::Left if has_stopped(node) => format!("offline in {region}: stopped {ago} ago"),
-        NodeState::Left => format!("offline in {region}: disconnected {ago} ago"),
+        NodeState::Connected => None,
+        NodeState::Silent => Some(format!("silent, and disconnected by its broker {ago} ago")),
+        NodeState::Left if has_stopped(node) => Some(format!("stopped {ago} ago")),
+        NodeState::Left => Some(format!("disconnected {ago} ago")),
     }
 }
 
@@ -96,6 +104,12 @@ pub(super) struct Entry<'a> {
     state: Presence,
     /// The state in one line, for people.
     summary: String,
+    /// True if the request reaches it. If its state is unknown, only the routes and rules count.
+    #[schemars(extend("$comment" = "since 0.12.0"))]
+    reachable: bool,
+    /// The reason why the request does not reach it, apart from its state, for people; else null.
+    #[schemars(extend("$comment" = "since 0.12.0"))]
+    problem: Option<&'a str>,
     /// The regions whose lists have it.
     regions: Vec<&'a RegionId>,
     /// When it was last seen connected, RFC 3339 in UTC; null if no list has it.
@@ -104,12 +118,15 @@ pub(super) struct Entry<'a> {
     unknown: &'a [UnknownNodes],
 }
 
-pub(super) fn entry(node: &Whereabouts) -> Entry<'_> {
+pub(super) fn entry(verdict: &NodeVerdict) -> Entry<'_> {
+    let node = &verdict.whereabouts;
     let seen = node.entries.iter().map(|entry| entry.node.seen_secs).max();
     Entry {
         name: &node.name,
         state: node.presence(),
         summary: summary(node),
+        reachable: verdict.is_reachable(),
+        problem: verdict.obstacle.as_deref(),
         regions: node.entries.iter().map(|entry| &entry.region).collect(),
         seen: seen.map(|secs| Duration::from_secs(secs).into()),
         unknown: &node.unknown,

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::nodes::{NodeState, NodeView, NodesQuery, NodesView};
+use antiphon_admin::nodes::{Ending, NodeState, NodeView, NodesQuery, NodesView};
 use antiphon_core::{GatewayId, RegionId, RegionView, Snapshot};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -92,6 +92,27 @@ impl FabricNodes {
         without_answer
     }
 
+    /// Marks the lists that this state of the fabric makes out of date. A region that is lost, or has
+    /// no broker, is represented by its last list, which still shows its nodes as they were.
+    pub fn note_losses(&mut self, core: &Snapshot, only: Option<&str>) {
+        for view in core.regions.iter().filter(|view| is_wanted(view, only)) {
+            if let Some(list) = self.regions.iter_mut().find(|list| list.region == view.region) {
+                // A region that only observes has no usable gateways, but its list is current.
+                let forwards = view.observed.is_empty();
+                if gateways(core, &view.region).is_empty() || (forwards && view.is_lost()) {
+                    list.problem = absence::describe(view);
+                } else if forwards && view.usable == 0 {
+                    "no gateway is connected to its broker".clone_into(&mut list.problem);
+                }
+            } else if view.is_lost() && self.unknown.iter().all(|it| it.region != view.region) {
+                // It may have nodes, even if its collectives were never known.
+                let (region, reason) = (view.region.clone(), absence::describe(view));
+                self.unknown.push(UnknownNodes { region, reason, away: false });
+            }
+        }
+        self.unknown.sort_by(|unknown, other| unknown.region.cmp(&other.region));
+    }
+
     fn all(&self) -> impl Iterator<Item = &NodeView> {
         self.regions.iter().flat_map(|region| &region.nodes)
     }
@@ -108,23 +129,30 @@ impl FabricNodes {
             }
         }
         for region in &mut self.regions {
-            let read = region.read;
-            region.nodes.retain(|node| latest.get(&node.name) <= Some(&recency(node, read)));
+            region.nodes.retain(|node| latest.get(&node.name) <= Some(&recency(node)));
         }
     }
 
     /// Returns the name and the [`recency`] of each node.
     fn recencies(&self) -> impl Iterator<Item = (&str, u64)> {
-        self.regions.iter().flat_map(|region| {
-            region.nodes.iter().map(move |node| (node.name.as_str(), recency(node, region.read)))
-        })
+        self.all().map(|node| (node.name.as_str(), recency(node)))
     }
 }
 
-/// Returns when a node was last seen, or the largest number if its region's reading at `read` showed
-/// it. A node that was killed counts as connected for a while after a reading has missed it.
-fn recency(node: &NodeView, read: Duration) -> u64 {
-    if is_absent(node) || node.seen_secs < read.as_secs() { node.seen_secs } else { u64::MAX }
+/// Returns when a node was last seen, or the largest number if it is connected.
+fn recency(node: &NodeView) -> u64 {
+    if is_absent(node) { node.seen_secs } else { u64::MAX }
+}
+
+/// Returns an entry with the state that matters for a request. A gateway lists a node as connected for a
+/// minute after its connection has ended, because it may be changing servers. But it gets no requests.
+fn with_present_state(node: NodeView) -> NodeView {
+    let state = match node.details.as_ref().and_then(|details| details.ending) {
+        None => node.state,
+        Some(Ending::Silent) => NodeState::Silent,
+        Some(Ending::Closed | Ending::ServerGone) => NodeState::Left,
+    };
+    NodeView { state, ..node }
 }
 
 fn is_absent(node: &NodeView) -> bool {
@@ -164,6 +192,7 @@ pub async fn query(
         others.regions.retain(|region| only != Some(region.region.as_str()));
     }
     found.remove_moved(&others);
+    found.note_losses(core, only);
     Ok(found)
 }
 
@@ -177,7 +206,7 @@ async fn ask_regions(
     let mut asking = JoinSet::new();
     let mut found = FabricNodes::default();
     let regions = core.regions.iter().filter(|region| has_nodes(region));
-    for region in regions.filter(|view| only.is_none_or(|only| view.region.as_str() == only)) {
+    for region in regions.filter(|view| is_wanted(view, only)) {
         let (gateways, wanted) = (gateways(core, &region.region), wanted.clone());
         if gateways.is_empty() {
             let (reason, away) = (absence::describe(region), region.is_away());
@@ -194,8 +223,11 @@ async fn ask_regions(
         }
     }
     found.regions.sort_by(|nodes, other| nodes.region.cmp(&other.region));
-    found.unknown.sort_by(|unknown, other| unknown.region.cmp(&other.region));
     Ok(found)
+}
+
+fn is_wanted(region: &RegionView, only: Option<&str>) -> bool {
+    only.is_none_or(|only| region.region.as_str() == only)
 }
 
 /// Returns true if a region exports collectives, or would if it did not only observe.
@@ -242,6 +274,8 @@ async fn of_gateway(
     mut wanted: NodesQuery,
     patience: Duration,
 ) -> Result<Option<RegionNodes>, String> {
+    // Only the details show that a connection has just ended, or that a node has announced its stop.
+    wanted.with_details = true;
     let mut pages = Pages::default();
     loop {
         let answer = asked.ask(target, &wanted, patience).await;
@@ -289,7 +323,7 @@ impl Pages {
                 return Err("its list of nodes does not end");
             }
         }
-        self.nodes.extend(page.nodes);
+        self.nodes.extend(page.nodes.into_iter().map(with_present_state));
         Ok(last)
     }
 }
@@ -347,11 +381,31 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_the_last_reading_missed_has_moved_if_another_region_has_it() {
-        let mut found = fabric(&[("ap", None), ("us", None)]);
-        found.regions[1].read = Duration::from_secs(9);
-        found.remove_moved(&FabricNodes::default());
-        assert_eq!((found.regions[0].nodes.len(), found.regions[1].nodes.len()), (1, 0));
+    fn node_whose_connection_has_just_ended_is_not_connected() {
+        let mut listed = page(&["crashed", "hung", "running"], false);
+        for (node, ending) in listed.nodes.iter_mut().zip([Ending::Closed, Ending::Silent]) {
+            node.details.get_or_insert_default().ending = Some(ending);
+        }
+        let mut pages = Pages::default();
+
+        pages.add(listed).unwrap();
+
+        let states: Vec<_> = pages.nodes.iter().map(|node| node.state).collect();
+        assert_eq!(states, [NodeState::Left, NodeState::Silent, NodeState::Connected]);
+    }
+
+    #[test]
+    fn earlier_list_is_out_of_date_once_its_region_is_lost() {
+        let report = include_bytes!("../../tests/golden/report.json");
+        let mut core = serde_json::from_slice::<antiphon_admin::Report>(report).unwrap().core;
+        let mut found = fabric(&[("us", None)]);
+        found.note_losses(&core, Some("us"));
+        assert_eq!(found.regions[0].problem, "");
+
+        core.regions.iter_mut().for_each(|region| region.route = None);
+        found.note_losses(&core, Some("us"));
+
+        assert!(found.regions[0].problem.starts_with("lost"), "{found:?}");
     }
 
     #[test]

@@ -1,19 +1,26 @@
-//! Looks up one node in the regions' node lists.
+//! The state of one node in the regions' node lists, and whether a request reaches it.
+//!
+//! `explain`, `trace` and the console all show the result of [`Whereabouts::judge`].
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_admin::{
     Report,
     nodes::{NodeState, NodeView, NodesQuery},
 };
-use antiphon_core::{CandidateView, Explanation, RegionId, RegionView, Rejection, Snapshot};
+use antiphon_core::{CandidateView, Explanation, RegionId, RegionView, Rejection};
 
 use super::{
-    absence,
     admin::AdminConnection,
     nodes::{self, FabricNodes, UnknownNodes},
 };
-use crate::{Failure, output::human};
+use crate::{
+    Failure,
+    output::{human, summary::names},
+};
 
 /// The time that a gateway may take to search its list.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -37,6 +44,30 @@ pub struct Whereabouts {
     pub unknown: Vec<UnknownNodes>,
     /// True if the queried gateway is at a site, and so cannot search the lists of other sites.
     pub is_at_site: bool,
+    /// The region of the queried gateway.
+    here: RegionId,
+    /// The collectives that each region exports or observes. Its list shows no others.
+    exports: BTreeMap<RegionId, BTreeSet<String>>,
+}
+
+/// The state of a node, and the fate of a request for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeVerdict {
+    /// Its entries in the lists.
+    pub whereabouts: Whereabouts,
+    /// The reason why the request would not reach the node, apart from the node's own state.
+    pub obstacle: Option<String>,
+}
+
+impl NodeVerdict {
+    /// Returns true if the node gets the request. Without its region's list, the routes decide.
+    #[must_use]
+    pub fn is_reachable(&self) -> bool {
+        match self.whereabouts.presence() {
+            Presence::Connected | Presence::Unknown => self.obstacle.is_none(),
+            Presence::Offline | Presence::Absent => false,
+        }
+    }
 }
 
 /// A node in the list of a region.
@@ -68,8 +99,6 @@ impl Whereabouts {
         let wanted = NodesQuery {
             names: BTreeSet::from([name.to_owned()]),
             with_known: true,
-            // The details show whether the node has announced its stop.
-            with_details: true,
             ..NodesQuery::seen_within(KEPT_FOR_MAX, own.at)
         };
         let found = nodes::query(asked, &own.core, None, &wanted, PATIENCE).await?;
@@ -97,19 +126,9 @@ impl Whereabouts {
         let (mut entries, mut searched, mut unknown) = (Vec::new(), Vec::new(), found.unknown);
         for list in found.regions {
             let region = list.region;
-            let has_no_broker = own
-                .core
-                .regions
-                .iter()
-                .any(|it| it.region == region && it.usable == 0 && it.observed.is_empty());
-            // Such a list still shows its nodes as they were.
-            if has_no_broker || !list.problem.is_empty() {
-                let why = if has_no_broker {
-                    "no gateway is connected to its broker"
-                } else {
-                    &list.problem
-                };
-                let reason = format!("its list is that of {}: {why}", human::moment(list.read));
+            if !list.problem.is_empty() {
+                let reason =
+                    format!("its list is that of {}: {}", human::moment(list.read), list.problem);
                 unknown.push(UnknownNodes { region, reason, away: false });
                 continue;
             }
@@ -117,18 +136,22 @@ impl Whereabouts {
             entries.extend(listed.map(|node| ListedNode { region: region.clone(), node }));
             searched.push(region);
         }
-        // A region that is lost may have nodes, even if its collectives were never known.
-        for view in own.core.regions.iter().filter(|view| view.is_lost()) {
-            if !searched.contains(&view.region) && unknown.iter().all(|it| it.region != view.region)
-            {
-                let (region, reason) = (view.region.clone(), absence::describe(view));
-                unknown.push(UnknownNodes { region, reason, away: false });
-            }
-        }
         unknown.sort_by(|one, other| one.region.cmp(&other.region));
         let is_site = |view: &RegionView| view.spoke || own.core.spokes.contains(&view.region);
         let is_at_site = own.core.regions.iter().any(|view| view.ours && is_site(view));
-        Self { name: name.to_owned(), at: own.at, entries, searched, unknown, is_at_site }
+        let exports = own.core.regions.iter().map(|view| {
+            (view.region.clone(), view.collectives.iter().chain(&view.observed).cloned().collect())
+        });
+        Self {
+            name: name.to_owned(),
+            at: own.at,
+            entries,
+            searched,
+            unknown,
+            is_at_site,
+            here: own.core.region.clone(),
+            exports: exports.collect(),
+        }
     }
 
     /// Returns the state of the node.
@@ -152,52 +175,104 @@ impl Whereabouts {
     /// Returns the collective for a request to the node. It prefers one of the node's own, then one that
     /// the queried gateway's region exports, and then Choria's default.
     #[must_use]
-    pub fn collective<'a>(&'a self, core: &'a Snapshot) -> &'a str {
-        let ours = core.regions.iter().filter(|view| view.ours);
-        let ours: Vec<&String> =
-            ours.flat_map(|it| it.collectives.iter().chain(&it.observed)).collect();
+    pub fn collective(&self) -> &str {
+        let ours: Vec<&String> = self.exports.get(&self.here).into_iter().flatten().collect();
         let its: Vec<&String> = self.entries.iter().flat_map(|it| &it.node.collectives).collect();
         let rank =
             |name: &&String| (!its.contains(name), !ours.contains(name), *name != USUAL_COLLECTIVE);
         its.iter().chain(&ours).copied().min_by_key(rank).map_or(USUAL_COLLECTIVE, String::as_str)
     }
 
-    /// Returns why an explained request in this collective would not be sent to the node, although the
-    /// node is connected. The route is not considered.
+    /// Returns the subject of a request for the node, in the given collective or else in its own.
     #[must_use]
-    pub fn obstacle(&self, collective: &str, explanation: &Explanation) -> Option<String> {
-        self.connected().find_map(|ListedNode { region, node }| {
-            if !node.is_connected_in(collective) {
-                let others = human::list(&node.collectives);
-                return Some(format!("it is not in the collective {collective}, but in {others}"));
-            }
-            if *region == explanation.from {
-                return None;
-            }
-            let Some(candidate) = candidate(explanation, region) else {
-                let failed =
-                    explanation.checks.last().filter(|_| explanation.candidates.is_empty());
-                let why = failed.map_or("the region is not known there", |check| &check.detail);
-                return Some(format!("not sent from {} to {region}: {why}", explanation.from));
-            };
-            // Hints may lag behind the list, but a request that they misdirect is sent again.
-            let rejection = candidate.rejection.as_ref()?;
-            let is_harmless =
-                matches!(rejection, Rejection::NativelyJoined | Rejection::NotThere { .. });
-            (!is_harmless).then(|| format!("not sent to {region}: {}", candidate.detail))
-        })
+    pub fn subject(&self, collective: Option<&str>) -> String {
+        format!("{}.node.{}", collective.unwrap_or(self.collective()), self.name)
     }
 
-    /// Returns true if an explained request would arrive in all regions where the node is connected.
+    /// Decides whether a request on the node's [subject](Self::subject) reaches it. The explanation must
+    /// include the rules of the regions that get or carry the request.
     #[must_use]
-    pub fn has_route(&self, explanation: &Explanation) -> bool {
-        let mut candidates = self.connected().filter_map(|it| candidate(explanation, &it.region));
-        candidates.all(|it| {
-            it.way.as_ref().is_none_or(|way| way.arrives()) && it.arrival_refusal().is_none()
-        })
+    pub fn judge(self, explanation: &Explanation) -> NodeVerdict {
+        let collective = explanation.subject.split('.').next().unwrap_or_default();
+        let obstacle = match self.presence() {
+            Presence::Connected => {
+                self.connected().find_map(|entry| self.obstacle(entry, collective, explanation))
+            }
+            Presence::Offline => None,
+            Presence::Absent => {
+                let hiding = self.searched.iter().filter(|it| !self.is_exported(it, collective));
+                names(hiding).map(|regions| {
+                    format!(
+                        "the collective {collective} is not exported by {regions}, so a node there \
+                         is in no list if it has no other collective"
+                    )
+                })
+            }
+            Presence::Unknown if explanation.is_deliverable() => None,
+            Presence::Unknown => {
+                let mut sent = explanation.candidates.iter().filter(|it| it.rejection.is_none());
+                let unsent = || "a request for it is sent to no other region".to_owned();
+                Some(sent.find_map(obstacle_on_route).unwrap_or_else(unsent))
+            }
+        };
+        NodeVerdict { whereabouts: self, obstacle }
+    }
+
+    fn is_exported(&self, region: &RegionId, collective: &str) -> bool {
+        self.exports.get(region).is_some_and(|exports| exports.contains(collective))
+    }
+
+    /// Returns why an explained request would not reach a node that is connected.
+    fn obstacle(
+        &self,
+        ListedNode { region, node }: &ListedNode,
+        collective: &str,
+        explanation: &Explanation,
+    ) -> Option<String> {
+        let from = &explanation.from;
+        // The node may well be in this collective, because its entry shows only exported ones.
+        if !self.is_exported(region, collective) {
+            let effect = if region == from {
+                "gateways do not know whether the node is in it"
+            } else {
+                "no request from another region reaches the node in it"
+            };
+            return Some(format!(
+                "its region {region} does not export the collective {collective}, so {effect}"
+            ));
+        }
+        if !node.is_connected_in(collective) {
+            let others = human::list(&node.collectives);
+            return Some(format!("it is not in the collective {collective}, but in {others}"));
+        }
+        if region == from {
+            return None;
+        }
+        let Some(candidate) = explanation.candidates.iter().find(|it| it.region == *region) else {
+            let failed = explanation.checks.last().filter(|_| explanation.candidates.is_empty());
+            let why = failed.map_or("the region is not known there", |check| &check.detail);
+            return Some(format!("not sent from {from} to {region}: {why}"));
+        };
+        let Some(rejection) = &candidate.rejection else { return obstacle_on_route(candidate) };
+        // Hints may lag behind the list, but a request that they misdirect is sent again.
+        if matches!(rejection, Rejection::NativelyJoined | Rejection::NotThere { .. }) {
+            return None;
+        }
+        Some(format!("not sent to {region}: {}", candidate.detail))
     }
 }
 
-fn candidate<'a>(explanation: &'a Explanation, region: &RegionId) -> Option<&'a CandidateView> {
-    explanation.candidates.iter().find(|candidate| candidate.region == *region)
+/// Returns why a request that is sent to a region is not published there.
+fn obstacle_on_route(candidate: &CandidateView) -> Option<String> {
+    let region = &candidate.region;
+    if candidate.way.as_ref().is_some_and(|way| !way.arrives()) {
+        return Some(format!("there is no working route to {region}"));
+    }
+    let arrival = candidate.arrival.as_ref()?;
+    let reason = arrival.refused?;
+    if candidate.is_blocked() {
+        Some(format!("refused on the way to {region} ({reason}): {}", arrival.detail))
+    } else {
+        Some(format!("{region} refuses the request ({reason}): {}", arrival.detail))
+    }
 }

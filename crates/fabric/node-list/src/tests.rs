@@ -90,6 +90,9 @@ fn a_node_has_left_when_it_has_not_returned_in_time() {
     read(&mut list, 4, &["a"]);
     read(&mut list, 4, &["a"]);
     assert_eq!(left(&list), [], "it may just have changed servers");
+    assert_eq!(absent(&list, NodeState::Connected), [("b".to_owned(), 2)]);
+    let counts = NodeCounts { connected: 2, disconnected: 1, ..NodeCounts::default() };
+    assert_eq!(list.counts(), Some(counts));
     read(&mut list, 6, &["a"]);
     assert_eq!(left(&list), [("b".to_owned(), 2)]);
     assert_eq!(list.counts(), Some(NodeCounts { connected: 1, left: 1, ..NodeCounts::default() }));

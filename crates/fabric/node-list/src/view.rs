@@ -18,7 +18,7 @@ pub struct NodesQuery {
     pub after: Option<String>,
     /// Only nodes that have changed after this version of the list.
     pub changed_after: u64,
-    /// Only nodes that are not connected.
+    /// Only nodes that are not connected, including those that may be changing servers.
     pub absent: bool,
     /// Leaves out nodes that are not connected and were last seen before this time, in seconds since
     /// 1970-01-01 UTC.
@@ -215,6 +215,10 @@ pub enum NodeState {
 pub struct NodeCounts {
     /// Nodes that are connected.
     pub connected: u64,
+    /// The number of those whose connection has just ended. They may be changing servers, so alarms
+    /// still count them as connected.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub disconnected: u64,
     /// Nodes that have left and are still remembered.
     pub left: u64,
     /// Nodes whose servers closed the connection because they did not answer, and that are still
@@ -224,4 +228,8 @@ pub struct NodeCounts {
     pub omitted: u64,
     /// Names that several connections have.
     pub duplicates: u64,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }

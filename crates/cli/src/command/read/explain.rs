@@ -15,7 +15,6 @@ use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use futures_util::future::join_all;
 
-use self::node::NamedNode;
 use crate::command::{caller_id, runtime};
 use crate::{
     Exit, Failure,
@@ -26,7 +25,7 @@ use crate::{
         admin::{AdminArgs, AdminConnection},
         archive::Archive,
         arrivals,
-        whereabouts::Whereabouts,
+        whereabouts::{NodeVerdict, Presence, Whereabouts},
     },
     suggest::did_you_mean,
 };
@@ -114,23 +113,29 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     let explanation = &answer.content;
     let supposed: Vec<String> =
         args.what_if.iter().map(|assumption| assumption.text.clone()).collect();
-    let head = node.iter().map(|node| node.table(explanation));
-    let tables: Vec<_> = head.chain(explain::tables(explanation, &supposed)).collect();
+    let tables = explain::tables_with_node(node.as_ref(), explanation, &supposed);
     let document = explain::document(&answer, &supposed);
-    args.output
-        .show_either(&tables, &document.with_node(node.as_ref().map(|it| &it.whereabouts)))?;
+    args.output.show_either(&tables, &document.with_node(node.as_ref()))?;
     let is_good = match &node {
         // A what-if question is about routes, whatever the node does at the moment.
-        Some(node) if supposed.is_empty() || node.is_connected() => node.gets(explanation),
+        Some(node) if supposed.is_empty() || node.whereabouts.presence() == Presence::Connected => {
+            node.is_reachable()
+        }
         Some(_) | None => explanation.is_deliverable(),
     };
     Ok(if is_good { Exit::Good } else { Exit::Problem })
 }
 
 /// An explanation, with the node if the user has given its name.
-struct Explained {
-    answer: Answer<Explanation>,
-    node: Option<NamedNode>,
+pub(crate) struct Explained {
+    pub(crate) answer: Answer<Explanation>,
+    pub(crate) node: Option<NodeVerdict>,
+}
+
+impl Explained {
+    pub(crate) fn new(answer: Answer<Explanation>, node: Option<Whereabouts>) -> Self {
+        Self { node: node.map(|node| node.judge(&answer.content)), answer }
+    }
 }
 
 /// Asks the gateways that know the rules: one of the region where the message is published, and one
@@ -228,14 +233,13 @@ impl Args {
         let name = self.subject.as_deref().filter(|subject| node::is_name(subject));
         let node =
             name.map(|name| Whereabouts::without_lists(name, own, "a snapshot has no node lists"));
-        let node = node.map(|node| NamedNode::new(node, self.collective.as_deref(), &own.core));
         if let Some(node) = &node {
-            asked.subject = node.subject();
+            asked.subject = node.subject(self.collective.as_deref());
         }
         let answer = SimulatedFabric::of(&archive)
             .and_then(|moment| moment.explain(gateway, &asked))
             .with_context(|| file.display().to_string())?;
-        Ok(Explained { answer, node })
+        Ok(Explained::new(answer, node))
     }
 
     /// Asks the gateway, and suggests a similar name if one is unknown.
@@ -247,9 +251,8 @@ impl Args {
             Some(argument) => node::find(&mut gateway, &own, argument).await?,
             None => None,
         };
-        let node = node.map(|node| NamedNode::new(node, self.collective.as_deref(), core));
         if let Some(node) = &node {
-            asked.subject = node.subject();
+            asked.subject = node.subject(self.collective.as_deref());
         }
         asked.what_if = self.assumptions(&mut gateway).await?;
         let answer = match ask(&mut gateway, &asked).await {
@@ -270,7 +273,7 @@ impl Args {
         {
             message(format_args!("no region exports a collective {collective}{hint}"));
         }
-        Ok(Explained { answer, node })
+        Ok(Explained::new(answer, node))
     }
 
     /// Returns the assumptions, with the defaults that a policy would get at the gateway that answers.

@@ -108,7 +108,11 @@ impl Args {
         if let Some(format) = self.output.of_document() {
             return Ok(format.show_next(&requests::document(answer))?);
         }
-        let merged = requests::merge(std::slice::from_ref(answer), self.limit);
+        let mut merged = requests::merge(std::slice::from_ref(answer), self.limit);
+        for merged in &mut merged {
+            // The siblings' records have the other messages and replies.
+            merged.is_partial = !merged.request.siblings.is_empty();
+        }
         let mut table = requests::rows(&merged, answer.at);
         table.rows.reverse();
         let drawn = render::table(&table, self.output.screen());

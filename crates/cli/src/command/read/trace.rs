@@ -20,7 +20,7 @@ use crate::{
     source::{
         admin::{AdminArgs, AdminConnection},
         target::Target,
-        whereabouts::{Presence, Whereabouts},
+        whereabouts::{NodeVerdict, Presence, Whereabouts},
     },
     suggest::did_you_mean,
 };
@@ -54,15 +54,7 @@ pub struct Args {
 #[derive(Debug, Default)]
 struct Destination {
     regions: Vec<RegionId>,
-    node: Option<NamedNode>,
-}
-
-#[derive(Debug)]
-struct NamedNode {
-    whereabouts: Whereabouts,
-    collective: String,
-    /// The reason why a request would not be sent to the node.
-    obstacle: Option<String>,
+    node: Option<NodeVerdict>,
 }
 
 /// Sends probes along the route of messages. Nodes do not receive them, unless `--deliver` asks for
@@ -82,25 +74,26 @@ impl Args {
             traces.push(traced.map_err(|why| Failure::problem(anyhow!(why)))?);
         }
         let delivery = match node.as_ref().filter(|_| self.deliver) {
-            Some(node) => Some(self.ping(&report, &node.collective).await?),
+            Some(node) => Some(self.ping(&report, &node.whereabouts).await?),
             None => None,
         };
-        let head =
-            node.iter().map(|it| whereabouts::table(&it.whereabouts, it.obstacle.as_deref()));
+        let head = node.iter().map(whereabouts::table);
         let tables: Vec<_> = head.chain(trace::tables(&traces, delivery.as_ref())).collect();
         let document = trace::document((&report).into(), &traces, delivery.as_ref());
-        let document = document.with_node(node.as_ref().map(|node| &node.whereabouts));
+        let document = document.with_node(node.as_ref());
         self.output.show_either(&tables, &document)?;
         let is_good = match delivery.as_ref() {
             Some(delivery) => delivery.is_good(),
             None => {
-                traces.iter().all(Trace::is_good) && node.as_ref().is_none_or(NamedNode::may_reply)
+                traces.iter().all(Trace::is_good)
+                    && node.as_ref().is_none_or(NodeVerdict::is_reachable)
             }
         };
         Ok(if is_good { Exit::Good } else { Exit::Problem })
     }
 
-    async fn ping(&self, report: &Report, collective: &str) -> Result<Delivery, Failure> {
+    async fn ping(&self, report: &Report, node: &Whereabouts) -> Result<Delivery, Failure> {
+        let collective = self.collective.as_deref().unwrap_or(node.collective());
         let who = ClientSource { lab: self.admin.lab(), file: self.client.as_deref() };
         Box::pin(deliver::deliver(&who, report.core.region.as_str(), collective, &self.to)).await
     }
@@ -153,39 +146,25 @@ impl Args {
         if may_be_region && !hint.is_empty() {
             return Err(Failure::usage(anyhow!("no region is called {to}{hint}")));
         }
-        let collective =
-            self.collective.as_deref().unwrap_or(whereabouts.collective(here)).to_owned();
-        let explanation = explain(asked, format!("{collective}.node.{to}")).await?;
-        let mut obstacle = whereabouts.obstacle(&collective, &explanation);
+        let explanation = explain(asked, whereabouts.subject(self.collective.as_deref())).await?;
         let listed = whereabouts.entries.iter().map(|entry| entry.region.clone());
         let mut regions: Vec<RegionId> = listed.filter(|region| *region != here.region).collect();
         if whereabouts.presence() == Presence::Unknown {
             regions = receivers(&explanation);
-            if regions.is_empty() {
-                obstacle = Some("a request for it is sent to no other region".to_owned());
-            } else if may_be_region && !self.deliver {
+            if !regions.is_empty() && may_be_region && !self.deliver {
                 let regions = human::list(&regions);
                 message(format_args!(
                     "{to} is not a region: traced as a node, which may be in {regions}"
                 ));
             }
         }
-        Ok(Destination { regions, node: Some(NamedNode { whereabouts, collective, obstacle }) })
-    }
-}
-
-impl NamedNode {
-    /// Returns true unless it is known that the node would not get a request.
-    fn may_reply(&self) -> bool {
-        match self.whereabouts.presence() {
-            Presence::Connected | Presence::Unknown => self.obstacle.is_none(),
-            Presence::Offline | Presence::Absent => false,
-        }
+        Ok(Destination { regions, node: Some(whereabouts.judge(&explanation)) })
     }
 }
 
 async fn explain(asked: &mut AdminConnection, subject: String) -> Result<Explanation, Failure> {
-    Ok(asked.explain(&ExplainQuery { subject, ..ExplainQuery::default() }).await?.content)
+    let query = ExplainQuery { subject, ..ExplainQuery::default() };
+    Ok(super::explain::ask(asked, &query).await?.content)
 }
 
 /// Returns the regions to which an explained message is sent.

@@ -4,7 +4,7 @@ use antiphon_admin::Report;
 use antiphon_core::{GatewayId, MemberView};
 
 use super::*;
-use crate::console::{fabric::Frames, source::view};
+use crate::console::{alarms::OpenAlarms, fabric::Frames, source::view};
 
 fn report() -> Report {
     serde_json::from_slice(include_bytes!("../../../tests/golden/report.json")).unwrap()
@@ -101,17 +101,38 @@ fn only_a_new_incarnation_is_a_restart() {
     assert_eq!(texts(&before, &next(&before, &restarted, &[])), ["us-1 was restarted"]);
 }
 
-#[test]
-fn alarm_is_resolved_only_by_a_report() {
+/// Returns the events of alarms in the last of these states. Each state has the gateways that report the
+/// alarms of the golden report, and then those that report none.
+fn alarm_events(states: &[(&[&str], &[&str])]) -> Vec<String> {
     let mut own = report();
     own.core.alarms.clear();
-    let mut alarmed = isolated("us-1");
-    alarmed.core.alarms = report().core.alarms;
-    let before = next(&Fabric::default(), &own, &[alarmed]);
-    let is_resolved = |others: &[Report]| {
-        texts(&before, &next(&before, &own, others)).iter().any(|it| it.starts_with("resolved"))
-    };
+    let (mut open, mut events) = (OpenAlarms::default(), Vec::new());
+    for (alarmed, calm) in states {
+        let mut others: Vec<Report> = alarmed.iter().copied().map(isolated).collect();
+        others.iter_mut().for_each(|other| other.core.alarms = report().core.alarms);
+        others.extend(calm.iter().copied().map(isolated));
+        events = open.take(&next(&Fabric::default(), &own, &others));
+    }
+    events.into_iter().map(|event| event.text).collect()
+}
 
-    assert!(is_resolved(&[isolated("us-1")]));
-    assert!(!is_resolved(&[]));
+fn are_resolved(events: &[String]) -> bool {
+    !events.is_empty() && events.iter().all(|text| text.starts_with("resolved: "))
+}
+
+#[test]
+fn alarm_is_resolved_only_by_a_report() {
+    assert!(are_resolved(&alarm_events(&[(&["us-1"], &[]), (&[], &["us-1"])])));
+    assert_eq!(alarm_events(&[(&["us-1"], &[]), (&[], &[])]), [""; 0]);
+    assert!(are_resolved(&alarm_events(&[(&["us-1"], &[]), (&[], &[]), (&[], &["us-1"])])));
+}
+
+#[test]
+fn alarm_ends_although_a_dead_gateway_was_the_last_to_report_it() {
+    let before: [(&[&str], &[&str]); 2] = [(&["us-1", "us-2"], &[]), (&["us-2"], &["us-1"])];
+    assert_eq!(alarm_events(&before), [""; 0]);
+
+    let events = alarm_events(&[before[0], before[1], (&[], &["us-1"])]);
+
+    assert!(are_resolved(&events), "{events:?}");
 }

@@ -9,6 +9,7 @@ use maud::{Html, html};
 
 use super::{Page, command, fabric::pairs, table::table};
 use crate::{
+    command::read::explain::Explained,
     console::{
         commands::Commands,
         fabric::Fabric,
@@ -31,15 +32,14 @@ const AGENT: &str = "discovery";
 
 pub(super) async fn page(poller: &Arc<Poller>, now: &Now, url: &PageUrl) -> Page {
     let fabric = &now.fabric;
-    let asked = asked(fabric, url);
-    let explained = poller.source.explain(asked).await;
-    let explanation = explained.as_ref().map(|answer| &answer.content);
+    let explained = explain(poller, now, url).await;
     let supposed: Vec<String> = url.all("down").map(|what| format!("down:{what}")).collect();
-    let map = map(fabric, url, explanation.ok());
-    let answer = match explanation {
+    let map = map(fabric, url, explained.as_ref().ok().map(|it| &it.answer.content));
+    let answer = match &explained {
         Err(why) => html! { p class="problem" { (why) } },
-        Ok(explanation) => {
-            let parts = explain::tables(explanation, &supposed).into_iter();
+        Ok(Explained { answer, node }) => {
+            let parts = explain::tables_with_node(node.as_ref(), &answer.content, &supposed);
+            let parts = parts.into_iter();
             let parts = parts.map(|part| if fabric.is_large() { brief(part, url) } else { part });
             html! { @for part in parts { (table(&part)) } }
         }
@@ -54,6 +54,18 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now, url: &PageUrl) -> Page
     let parts =
         vec![("form", form(fabric, url)), ("map", map.condensed().svg()), ("answer", answer)];
     Page::new("Explain", parts)
+}
+
+/// Explains the message in the form, with the state of its node if it has one.
+async fn explain(poller: &Arc<Poller>, now: &Now, url: &PageUrl) -> Result<Explained, String> {
+    let mut node = None;
+    if let (Some(name), Some(own)) = (url.get("node"), now.view.reports.first()) {
+        let (this, own, wanted) = (Arc::clone(poller), Arc::clone(own), name.to_owned());
+        let asking = async move { this.source.whereabouts(&own, &wanted).await };
+        let found = poller.node.get(name, &now.view, asking).await;
+        node = Some(found.as_deref().ok_or("Waiting for the node lists …")?.clone()?);
+    }
+    Ok(Explained::new(poller.source.explain(asked(&now.fabric, url)).await?, node))
 }
 
 /// Returns a table for a large fabric: of the regions, only the chosen one and those with a fault
@@ -117,7 +129,7 @@ fn line(commands: &Commands, fabric: &Fabric, url: &PageUrl) -> CommandLine {
     let mut line = CommandLine::new("antiphon explain");
     line = line.option("--collective", collective(fabric, url));
     line = match url.get("node") {
-        Some(node) => line.option("--identity", node),
+        Some(node) => line.value(node),
         None => line.option("--agent", url.get("agent").unwrap_or(AGENT)),
     };
     line = line.option("--from", from(fabric, url));

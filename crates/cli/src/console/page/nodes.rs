@@ -37,7 +37,12 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
     let fresh = now.view.period(FRESH);
     let found =
         poller.absent_nodes.get(fresh, async move { this.source.absent_nodes().await }).await;
-    let names = match found.as_deref() {
+    // The lists may be older than the loss of a region, which the other pages already show.
+    let mut found = found.as_deref().cloned();
+    if let (Some(Ok(found)), Some(own)) = (&mut found, now.view.reports.first()) {
+        found.note_losses(&own.core, None);
+    }
+    let names = match &found {
         None => html! { p class="none" { "Waiting for the gateways …" } },
         Some(Err(why)) => html! { p class="none" { (why) } },
         Some(Ok(found)) => gone(found, &now.fabric),
@@ -53,7 +58,7 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
             }
         }
     };
-    let counts = match found.as_deref() {
+    let counts = match &found {
         Some(Ok(found)) => html! { (warnings(&nodes::gaps(found))) (counts(now, found)) },
         Some(Err(_)) if !poller.source.is_live() => counts(now, &FabricNodes::default()),
         // Only the lists show whether the numbers in the reports are current.
@@ -72,7 +77,8 @@ fn counts(now: &Now, found: &FabricNodes) -> Html {
         !silent.contains(&report.core.gateway) && !unknown.contains(&report.core.region)
     });
     let known = reports.filter_map(|report| Some((&report.core.region, report.daemon.nodes?)));
-    let regions: BTreeMap<&RegionId, NodeCounts> = known.collect();
+    let regions: BTreeMap<&RegionId, NodeCounts> =
+        known.map(|(region, counts)| (region, at_present(counts))).collect();
     let columns = vec![
         Column::words("REGION"),
         Column::numbers("CONNECTED"),
@@ -104,6 +110,15 @@ fn counts(now: &Now, found: &FabricNodes) -> Html {
     }
     html! {
         section aria-label="Regions" { div class="bar" { h2 { "Nodes" } p class="hint" { "those that are gone are counted for 30 days" } } (table(&shown)) }
+    }
+}
+
+/// Counts the nodes whose connection has just ended as left, as the lists of names do.
+fn at_present(counts: NodeCounts) -> NodeCounts {
+    NodeCounts {
+        connected: counts.connected.saturating_sub(counts.disconnected),
+        left: counts.left.saturating_add(counts.disconnected),
+        ..counts
     }
 }
 

@@ -111,8 +111,8 @@ fn row(merged: &Merged, fabric: &Fabric) -> Html {
             td class="n" data-name="answers" { @if answers > 0 { (answers) } @else { "-" } }
             td data-name="problems" {
                 @if let Some(problems) = problems { (mark(Mark::Problem)) (problems) }
-                @else if let Some(away) = outcome.away() { (away) }
-                @else if merged.is_partial { "none known" }
+                @else if let Some(notes) = outcome.notes() { (notes) }
+                @else if merged.is_partial || outcome.has_unseen_nodes { "none known" }
                 @else { "none" }
             }
         }
@@ -123,12 +123,7 @@ async fn one_request(poller: &Arc<Poller>, now: &Now, id: &str) -> Page {
     let asked = RequestsQuery { request: Some(id.to_owned()), after: 0, limit: 1 };
     let this = Arc::clone(poller);
     let asking = async move { this.source.requests(asked).await };
-    // The page is made again every second, which is too often to ask hundreds of gateways.
-    let answers = if now.fabric.is_large() {
-        poller.request(id).get(now.view.period(FRESH), asking).await
-    } else {
-        Some(Arc::new(asking.await))
-    };
+    let answers = poller.request.get(id, &now.view, asking).await;
     let inner = match answers.as_deref() {
         None => waiting(),
         Some(Err(why)) => html! { p class="none" { (why) } },

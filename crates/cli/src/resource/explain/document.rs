@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::verdict;
 use crate::{
     resource::{document::Header, millis, some, whereabouts},
-    source::whereabouts::Whereabouts,
+    source::whereabouts::NodeVerdict,
 };
 
 /// The route of a message, with the reasons, also for regions that do not get it.
@@ -61,7 +61,7 @@ pub struct Document<'a> {
 impl<'a> Document<'a> {
     /// Adds what the regions' lists know of the node.
     #[must_use]
-    pub fn with_node(self, node: Option<&'a Whereabouts>) -> Self {
+    pub fn with_node(self, node: Option<&'a NodeVerdict>) -> Self {
         Self { node: node.map(whereabouts::entry), ..self }
     }
 }

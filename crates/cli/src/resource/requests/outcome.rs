@@ -1,13 +1,15 @@
 //! The outcome of a request: the regions that got it, their answers, and the messages that were
 //! refused, lost or are in doubt.
 
+mod named_nodes;
+
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use antiphon_core::{DropReason, RegionId, RequestView, RequestedNodes, Tally};
 
 use super::{Merged, content::named, merged::add_tally};
 use crate::{
-    output::human,
+    output::{human, summary},
     resource::{Total, add_count, drops::is_loss},
 };
 
@@ -21,6 +23,13 @@ pub struct Outcome {
     pub regions: BTreeMap<RegionId, RegionOutcome>,
     /// Messages that went to no region at all.
     pub refused: Vec<Problem>,
+    /// The named nodes of other regions from which no reply came, although no message was lost.
+    pub unanswered: Option<Problem>,
+    /// True if the request names nodes that gateways know neither to be in the client's region, nor to
+    /// have replied.
+    pub has_unseen_nodes: bool,
+    /// The number of nodes that the request names.
+    named: u64,
     /// Messages that would have been refused, if gateways did not only observe, by reason.
     pub refused_if_forwarded: BTreeMap<DropReason, u64>,
 }
@@ -43,6 +52,8 @@ pub struct RegionOutcome {
     pub answers: Option<u64>,
     /// Messages that were refused, lost or are in doubt.
     pub problems: Vec<Problem>,
+    /// The reasons why the request did not get here, if all the nodes that it names were elsewhere.
+    pub harmless: Vec<Problem>,
 }
 
 /// Messages for one region: one for a request to all nodes, one for each node that is named.
@@ -81,6 +92,8 @@ pub enum ProblemKind {
     Late,
     /// Answers.
     Answer,
+    /// Named nodes that have not replied, of this many.
+    NoReplyOf(u64),
     /// Answers that a broker may have discarded before a gateway could count them.
     UncountedAnswers,
 }
@@ -107,7 +120,8 @@ impl RegionOutcome {
         let client = self.has_client.then(|| "asked from here".to_owned());
         let observed = human::count(self.observed, "message");
         let observed = (self.observed > 0).then(|| format!("only observed: {observed} not sent"));
-        client.into_iter().chain(sent).chain(observed).collect()
+        let harmless = self.harmless.iter().map(ToString::to_string);
+        client.into_iter().chain(sent).chain(observed).chain(harmless).collect()
     }
 }
 
@@ -120,6 +134,10 @@ impl fmt::Display for Problem {
                 return write!(f, "not reached ({})", self.reason.unwrap_or(DropReason::Unknown));
             }
             (ProblemKind::Unreachable, _) => return f.write_str("unreachable at the time"),
+            (ProblemKind::NoReplyOf(1), _) => return f.write_str("no reply from the node"),
+            (ProblemKind::NoReplyOf(all), count) => {
+                return write!(f, "no reply from {count} of {all} nodes");
+            }
             (ProblemKind::Late, _) => return f.write_str("not reached yet"),
             (ProblemKind::UncountedAnswers, _) => {
                 return f.write_str("answers may be missing (a gateway lost its broker)");
@@ -151,6 +169,7 @@ impl Outcome {
         outcome.add_answers(merged);
         outcome.add_kept_from(request);
         outcome.note_unreached(merged);
+        outcome.account_for_named_nodes(merged);
         if let Some(region) = merged.client_region() {
             let is_reached = may_have_own_nodes(request, outcome.answers());
             let own = outcome.regions.entry(region.clone()).or_default();
@@ -179,7 +198,7 @@ impl Outcome {
     /// Returns the problems as texts, each with its region.
     #[must_use]
     pub fn problems(&self) -> Vec<String> {
-        let refused = self.refused.iter().map(ToString::to_string);
+        let refused = self.refused.iter().chain(&self.unanswered).map(ToString::to_string);
         let would = self.refused_if_forwarded.keys();
         let refused = refused.chain(would.map(|reason| format!("would be refused ({reason})")));
         let regions =
@@ -189,12 +208,19 @@ impl Outcome {
         refused.chain(regions).collect()
     }
 
-    /// Returns the line about the sites that did not get the request because they were away.
+    /// Returns the regions that did not get the request, although that is not a problem of this request.
     #[must_use]
-    pub fn away(&self) -> Option<String> {
-        antiphon_client::away_line(
-            self.regions.iter().filter(|(_, it)| it.is_away()).map(|it| it.0),
-        )
+    pub fn notes(&self) -> Option<String> {
+        let away = self.regions.iter().filter(|(_, it)| it.is_away()).map(|(site, _)| site);
+        let mut notes: Vec<String> = antiphon_client::away_line(away).into_iter().collect();
+        // A list of names often comes from a discovery, which has then missed these regions too.
+        if self.named > 1 {
+            let missed = self.regions.iter().filter(|(_, it)| !it.harmless.is_empty());
+            notes.extend(summary::names(
+                missed.map(|(name, it)| format!("{name}: {}", human::list(&it.harmless))),
+            ));
+        }
+        if notes.is_empty() { None } else { Some(notes.join("; ")) }
     }
 
     fn add_requests(&mut self, merged: &Merged) {

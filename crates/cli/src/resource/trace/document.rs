@@ -10,7 +10,7 @@ use crate::{
         document::{Header, Timestamp},
         micros, millis, whereabouts,
     },
-    source::whereabouts::Whereabouts,
+    source::whereabouts::NodeVerdict,
 };
 
 /// The route of a message to a region and back. The gateway that was asked sent the probes.
@@ -32,7 +32,7 @@ pub struct Document<'a> {
 impl<'a> Document<'a> {
     /// Adds what the regions' lists know of the node.
     #[must_use]
-    pub fn with_node(self, node: Option<&'a Whereabouts>) -> Self {
+    pub fn with_node(self, node: Option<&'a NodeVerdict>) -> Self {
         Self { node: node.map(whereabouts::entry), ..self }
     }
 }

@@ -70,6 +70,35 @@ fn lost_region_is_a_problem_and_a_site_that_is_away_is_not() {
 }
 
 #[test]
+fn lost_region_is_no_problem_if_all_named_nodes_have_replied() {
+    for (nodes, notes) in [(1, None), (20, Some("us: unreachable at the time"))] {
+        let outcome = outcome(|request| {
+            let cause = AbsenceCause::Unreachable;
+            let absence = Absence { since: Duration::ZERO, cause, is_away: false };
+            (request.messages, request.for_other_regions) = (nodes, nodes);
+            request.kept_from = vec![kept("us", "not-there", nodes)];
+            request.unreachable.insert("us".parse().unwrap(), absence);
+            request.sent = vec![sent("ap", nodes, nodes, None)];
+            request.returned = vec![returned("ap", nodes)];
+        });
+        assert_eq!(outcome.problems(), [""; 0]);
+        assert_eq!(outcome.notes().as_deref(), notes);
+    }
+}
+
+#[test]
+fn named_node_of_another_region_that_never_replied_is_a_problem() {
+    for (nodes, problem) in [(1, "no reply from the node"), (20, "no reply from 1 of 20 nodes")] {
+        let outcome = outcome(|request| {
+            (request.messages, request.for_other_regions) = (nodes, nodes);
+            request.sent = vec![sent("ap", nodes, nodes, None)];
+            request.returned = vec![returned("ap", nodes - 1)];
+        });
+        assert_eq!(outcome.problems(), [problem]);
+    }
+}
+
+#[test]
 fn halt_is_a_problem_even_if_it_begins_during_a_request_for_named_nodes() {
     let outcome = outcome(|request| {
         request.sent = vec![sent("ap", 5, 5, None)];

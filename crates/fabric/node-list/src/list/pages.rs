@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, ops::Bound};
 use antiphon_core::Now;
 
 use super::{NodeList, millis};
-use crate::{ListDetails, NodesQuery, NodesView, NoticeKind, node::Node};
+use crate::{
+    ListDetails, NodesQuery, NodesView, NoticeKind,
+    node::{Node, State},
+};
 
 /// Limit for the nodes in one page, which are less than a megabyte after compression.
 const PAGE_LEN_MAX: usize = 10_000;
@@ -74,8 +77,11 @@ impl NodeList {
         let fits = move |node: &Node| {
             // Only operators ask for recent nodes. Siblings need the dismissed ones too.
             let is_hidden = within.is_some() && node.notice.kind == NoticeKind::Dismissed;
-            let is_wanted =
-                if node.has_left() { node.seen_secs >= absent_since_secs } else { !query.absent };
+            let is_wanted = match node.state {
+                State::Connected => !query.absent,
+                State::Missed { .. } => true,
+                State::Left(_) => node.seen_secs >= absent_since_secs,
+            };
             is_wanted && !is_hidden
         };
         // Siblings ask every second, mostly without a change.

@@ -125,7 +125,11 @@ impl NodeList {
         let mut counts = NodeCounts { omitted: self.cluster.omitted(), ..NodeCounts::default() };
         for node in self.nodes.values() {
             match node.state {
-                State::Connected | State::Missed { .. } => counts.connected += 1,
+                State::Connected => counts.connected += 1,
+                State::Missed { .. } => {
+                    counts.connected += 1;
+                    counts.disconnected += 1;
+                }
                 State::Left(Ending::Silent) => counts.silent += 1,
                 State::Left(Ending::Closed | Ending::ServerGone) => counts.left += 1,
             }

@@ -1,57 +1,13 @@
 //! `antiphon explain NODE`: a request for a node that is given by its name alone.
 
 use antiphon_admin::Report;
-use antiphon_core::{ExplainQuery, Explanation, MessageKind, Snapshot};
+use antiphon_core::{ExplainQuery, MessageKind};
 use antiphon_wire::{EventSubject, Identity, Subject};
 
 use crate::{
     Failure,
-    output::table::Table,
-    resource::whereabouts,
-    source::{
-        admin::AdminConnection,
-        whereabouts::{Presence, Whereabouts},
-    },
+    source::{admin::AdminConnection, whereabouts::Whereabouts},
 };
-
-/// The node that the user has named, and the collective of the request.
-pub(super) struct NamedNode {
-    pub(super) whereabouts: Whereabouts,
-    collective: String,
-}
-
-impl NamedNode {
-    pub(super) fn new(whereabouts: Whereabouts, collective: Option<&str>, core: &Snapshot) -> Self {
-        let collective = collective.unwrap_or(whereabouts.collective(core)).to_owned();
-        Self { whereabouts, collective }
-    }
-
-    pub(super) fn subject(&self) -> String {
-        format!("{}.node.{}", self.collective, self.whereabouts.name)
-    }
-
-    pub(super) fn is_connected(&self) -> bool {
-        self.whereabouts.presence() == Presence::Connected
-    }
-
-    pub(super) fn table(&self, explanation: &Explanation) -> Table {
-        let obstacle = self.whereabouts.obstacle(&self.collective, explanation);
-        whereabouts::table(&self.whereabouts, obstacle.as_deref())
-    }
-
-    /// Returns true if the node gets the explained request. Without its region's list, the routes decide.
-    pub(super) fn gets(&self, explanation: &Explanation) -> bool {
-        let node = &self.whereabouts;
-        match node.presence() {
-            Presence::Connected => {
-                node.obstacle(&self.collective, explanation).is_none()
-                    && node.has_route(explanation)
-            }
-            Presence::Offline | Presence::Absent => false,
-            Presence::Unknown => explanation.is_deliverable(),
-        }
-    }
-}
 
 /// Returns true if an argument is not one of Choria's subjects, and could be the name of a node.
 pub(super) fn is_name(argument: &str) -> bool {

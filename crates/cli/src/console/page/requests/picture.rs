@@ -64,7 +64,7 @@ pub(super) fn picture(request: &Merged, outcome: &Outcome, detail: Detail) -> Ht
         @if !others.is_empty() {
             p class="none" { (human::count(others.len() as u64, "other region")) " without a problem: " (human::count(answers, "answer")) }
         }
-        @for problem in &outcome.refused { (explained(problem)) }
+        @for problem in outcome.refused.iter().chain(&outcome.unanswered) { (explained(problem)) }
     }
 }
 
