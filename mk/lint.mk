@@ -7,7 +7,7 @@ check-scripts: ## test: Check shell scripts and Python
 	tools="$$(.ci/lint-tools)" && python="$$tools/python/bin/python" && "$$tools/bin/shellcheck" $(SCRIPTS) \
 	  && "$$python" -m ruff check --quiet && "$$python" -m ruff format --check --quiet \
 	  && MYPYPATH=tests/network "$$python" -B -m mypy --strict --cache-dir /dev/null bench/*.py bench/wan tests/network/lines tests/chaos \
-	    tests/release/check tests/release/test_inputs.py tests/release/test_filters.py \
+	    tests/network/predictions tests/release/check tests/release/test_inputs.py tests/release/test_filters.py \
 	    tests/release/search.py deploy/release/image_index.py tests/nats/slow_routes.py
 	"$$(.ci/lint-tools)/python/bin/python" -B -m mypy --strict --cache-dir /dev/null --follow-imports skip --ignore-missing-imports \
 	  --disable-error-code import-untyped tests/deploy/chart_site tests/deploy/page.py tests/deploy/peers.py \

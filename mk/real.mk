@@ -47,6 +47,10 @@ test-network: program ## test: Test links behind firewalls, through a proxy, wit
 	$(WITH_NATS) && tests/network/run \
 	  && python3 -B tests/network/bad_lines.py "$(PROGRAM)"
 
+# FAULTS="down:eu broker:us" selects some of the faults.
+test-predictions: program ## test: Compare what `sim run --what-if` predicts with the same faults in real fabrics (root)
+	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B -m predictions "$(PROGRAM)" $(FAULTS)
+
 # The second part runs the other tests of buckets with the nats-server of Debian.
 test-buckets: program ## test: Copy large key-value buckets through faults, simulated and real, and print the figures
 	$(WITH_NATS) && $(CARGO_TEST) --workspace --test sim --test workspace -- --ignored buckets:: --skip ::upgrade:: --nocapture --test-threads 1

@@ -99,7 +99,8 @@ class ReleaseCheck(unittest.TestCase):
         real |= {"test-buckets", "test-choria", "test-causes"}
         real |= {"test-rollouts", "test-balancer"}
         self.assertEqual(self.repeated_after("tests/real/audit.rs"), real)
-        self.assertEqual(self.repeated_after("tests/network/lines/site.py"), {"test-chaos", "test-network"})
+        network = {"test-chaos", "test-network", "test-predictions"}
+        self.assertEqual(self.repeated_after("tests/network/lines/site.py"), network)
         self.assertEqual(self.repeated_after("bench/README.md"), set())
         self.assertLess(real, self.repeated_after("docs/regions.md"))
 

@@ -1,4 +1,4 @@
-"""A client and nodes that exchange messages of Choria's protocol v1. Requests have no valid signature."""
+"""A client and nodes that exchange messages of Choria's protocol v1. By default, signatures are not valid."""
 
 import asyncio
 import base64
@@ -7,7 +7,7 @@ import hashlib
 import json
 import os
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field
 
 BROADCAST = "mcollective.broadcast.agent.discovery"
@@ -66,7 +66,8 @@ class Call:
     """The content of a request."""
 
     agent: str
-    message: dict[str, object]
+    # A text is sent as it is.
+    message: dict[str, object] | str
     caller: str = CALLER
     identifier: str = field(default_factory=lambda: os.urandom(16).hex())
 
@@ -74,7 +75,7 @@ class Call:
     def reply_to(self) -> str:
         return f"{replies(self.caller)}.{self.identifier}"
 
-    def payload(self, certificate: str) -> bytes:
+    def payload(self, certificate: str, sign: Callable[[bytes], bytes] = lambda _: os.urandom(256)) -> bytes:
         envelope = {
             "requestid": self.identifier,
             "senderid": "shell.example.net",
@@ -85,11 +86,12 @@ class Call:
             "time": int(time.time()),
             "filter": {"fact": [], "cf_class": [], "agent": ["rpcutil"], "identity": [], "compound": []},
         }
-        request = {"protocol": "choria:request:1", "message": compact(self.message), "envelope": envelope}
+        message = self.message if isinstance(self.message, str) else compact(self.message)
+        request = compact({"protocol": "choria:request:1", "message": message, "envelope": envelope})
         secure = {
             "protocol": "choria:secure:request:1",
-            "message": compact(request),
-            "signature": encoded(os.urandom(256)),
+            "message": request,
+            "signature": encoded(sign(request.encode())),
             "pubcert": certificate,
         }
         return transport(secure, {"reply-to": self.reply_to, "mc_sender": "shell.example.net"})

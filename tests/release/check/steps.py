@@ -87,6 +87,7 @@ GATE = [
     Step("test-buckets", Kind.NEEDS_QUIET, WORKSPACE | {Area.SIM_TESTS}, (*RUST_FABRIC, SIMULATIONS)),
     Step("test-choria-cluster", Kind.NEEDS_QUIET, MACHINES | {Area.CHORIA}, (PACKAGE_PROGRAM, CHORIA), packs=True),
     Step("test-choria", Kind.NEEDS_QUIET, WORKSPACE | MACHINES | {Area.CHORIA}, (*RUST_FABRIC, CHORIA), packs=True),
+    Step("test-predictions", Kind.NEEDS_QUIET, {Area.NETWORK}, FABRIC),
     Step("soak-vault", Kind.NEEDS_QUIET, {Area.VAULT, Area.HARNESS}, RUST_FABRIC),
     # These two link the program again before they run it, so they cannot wait beside others.
     Step("test-rpm", Kind.NEEDS_QUIET, MACHINES, FABRIC, packs=True),
