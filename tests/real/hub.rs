@@ -92,10 +92,15 @@ async fn views_agree_about_each_node() {
         ("trace n1.ap.example.net --deliver --client CLIENT", 0),
         ("trace n1.us.example.net --deliver --client CLIENT", 2),
         ("explain n1.eu.example.net --what-if down:ap-eu", 2),
-        ("explain --collective mcollective --identity n1.us.example.net", 0),
-        ("explain mcollective.node.n1.su.example.net", 0),
     ] {
         fabric.until_prints(AP, line, code, &[]).await;
+    }
+    // These forms only ask where a message goes. They run at a hub, because shop refuses ap.
+    for line in [
+        "explain --collective mcollective --identity n1.us.example.net",
+        "explain mcollective.node.n1.su.example.net",
+    ] {
+        fabric.until_prints(HUBS[0], line, 0, &[]).await;
     }
 }
 

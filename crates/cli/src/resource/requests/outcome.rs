@@ -23,7 +23,7 @@ pub struct Outcome {
     pub regions: BTreeMap<RegionId, RegionOutcome>,
     /// Messages that went to no region at all.
     pub refused: Vec<Problem>,
-    /// The named nodes of other regions from which no reply came, although no message was lost.
+    /// The named nodes of other regions from which no reply came.
     pub unanswered: Option<Problem>,
     /// True if the request names nodes that gateways know neither to be in the client's region, nor to
     /// have replied.

@@ -46,6 +46,15 @@ fn question(chance: &mut Chance, regions: &[RegionId]) -> Question {
     Question { collective, whom, bytes: 4, answer_bytes: None, ttl: Duration::from_secs(60) }
 }
 
+fn names_unknown_node(question: &Question) -> bool {
+    let is_unknown = |node: &Identity| node.as_str().starts_with("n4.");
+    match &question.whom {
+        Recipients::Node(node) => is_unknown(node),
+        Recipients::Nodes(nodes) => nodes.iter().any(is_unknown),
+        Recipients::AllNodes | Recipients::Federated(..) | Recipients::Service(_) => false,
+    }
+}
+
 /// Checks what a gateway shows, and returns its records of requests.
 fn shown(world: &World, slot: antiphon_sim::Slot, seed: u64) -> Answer<RequestsView> {
     let (gateway, now) = world.gateway(slot).expect("every gateway runs");
@@ -77,18 +86,25 @@ mod slow {
             let regions = world.watch().regions().to_vec();
             let mut chance = Chance::new(seed, Concern::Plan);
             let mut at = BEGIN;
+            let mut asked = Vec::new();
             for _ in 0..REQUESTS {
                 let question = question(&mut chance, &regions);
                 world.ask(chance.pick(&regions).expect("there are regions"), &question);
+                asked.push(question);
                 at += chance.between(Duration::ZERO, Duration::from_secs(2));
                 world.run_until(at);
             }
             world.run_until(at + SETTLE);
             let said: Vec<_> = world.slots().map(|slot| shown(&world, slot, seed)).collect();
-            let merged = requests::merge(&said, usize::MAX);
+            let mut merged = requests::merge(&said, usize::MAX);
             assert_eq!(merged.len(), REQUESTS, "seed {seed}: every request is listed once");
-            for one in &merged {
-                let problems = requests::Outcome::of(one).problems();
+            // The simulated clients number their requests.
+            merged.sort_by(|one, other| one.request.request.cmp(&other.request.request));
+            for (one, question) in merged.iter().zip(&asked) {
+                let mut problems = requests::Outcome::of(one).problems();
+                if names_unknown_node(question) {
+                    problems.retain(|problem| !problem.starts_with("no reply from"));
+                }
                 assert!(problems.is_empty(), "seed {seed}: {problems:?} of {one:?}");
             }
         }

@@ -15,8 +15,9 @@ impl Outcome {
         let request = &merged.request;
         let Some(content) = request.content.as_ref().filter(|it| !it.is_federated) else { return };
         let RequestedNodes::Named { count, .. } = content.nodes else { return };
-        // Without all records, the number of nodes and that of the replies may both be too low.
-        if merged.is_partial || request.observed.is_some() {
+        // Without all records, the number of nodes and that of the replies may both be too low. A line of
+        // the audit log has no parts, and no replies.
+        if merged.is_partial || merged.parts.is_empty() || request.observed.is_some() {
             return;
         }
         self.named = count.unwrap_or_else(|| named(request)).max(1);
@@ -28,8 +29,7 @@ impl Outcome {
         }
         let silent = request.for_other_regions.saturating_sub(self.answers());
         let is_delivered = request.sent.iter().any(|sent| sent.tally.delivered > 0);
-        // Other problems explain the silence better.
-        if silent > 0 && is_delivered && merged.age >= LATE && self.problems().is_empty() {
+        if silent > 0 && is_delivered && merged.age >= LATE {
             let kind = ProblemKind::NoReplyOf(self.named);
             self.unanswered = Some(Problem { kind, count: silent, reason: None });
         }
@@ -42,8 +42,9 @@ fn local_nodes(request: &RequestView) -> u64 {
     local.map(|messages| messages.count).total()
 }
 
-/// Returns true if a problem is only that the request did not get to a region.
+/// Returns true if a problem is only that the request did not get to a region. A halt is not, because
+/// every user should see it. Sites that are away have a note of their own.
 fn is_unreached(problem: &Problem) -> bool {
-    matches!(problem.kind, ProblemKind::Unreachable | ProblemKind::NotReached | ProblemKind::Late)
-        && problem.reason != Some(DropReason::Away)
+    !matches!(problem.kind, ProblemKind::Answer | ProblemKind::UncountedAnswers)
+        && !matches!(problem.reason, Some(DropReason::Away | DropReason::Halted))
 }
