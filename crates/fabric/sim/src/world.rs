@@ -275,6 +275,12 @@ impl World {
         self.process(slot).is_alive()
     }
 
+    /// Returns true if the process of a host is paused, and not merely busy.
+    pub(crate) fn is_paused(&self, slot: Slot) -> bool {
+        let process = self.process(slot);
+        process.paused.is_some() && process.busy.is_none()
+    }
+
     /// Returns true if the process of a host is running, and nothing impairs it.
     pub(crate) fn is_healthy(&self, slot: Slot) -> bool {
         let process = self.process(slot);

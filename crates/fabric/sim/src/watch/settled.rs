@@ -46,7 +46,9 @@ impl World {
     /// Checks the invariants that hold some time after the last change.
     pub fn inspect_settled(&mut self, what: Settled) {
         let now = self.now().mono;
-        let views: Vec<_> = self.slots().filter_map(|slot| self.snapshot(slot)).collect();
+        // A gateway that is still paused cannot have learned of any change.
+        let running = self.slots().filter(|slot| !self.is_paused(*slot));
+        let views: Vec<_> = running.filter_map(|slot| self.snapshot(slot)).collect();
         let living = views.iter().map(|view| view.gateway.clone()).collect();
         let honest = |view: &Snapshot| !self.watch().is_malicious(&view.region);
         let views: Vec<_> = views.into_iter().filter(honest).collect();
