@@ -13,7 +13,9 @@ use std::{
 };
 
 use antiphon_core::RegionId;
-use antiphon_sim::{MissedPeriod, Outcome, PAUSE_MAX, Scenario, StepSpec, UsedRoute};
+use antiphon_sim::{
+    BROADCAST_TIMEOUT, MissedPeriod, Outcome, PAUSE_MAX, Scenario, StepSpec, UsedRoute,
+};
 
 use super::{Run, Subject, routes::is_site};
 
@@ -109,6 +111,8 @@ impl<'a> MissedRegion<'a> {
             by_seed.entry(*seed).or_insert((period.from, NO_END)).1 = end(period);
         }
         let until = TimeRange::of(by_seed.values().map(|(_, until)| *until));
+        // A request that is sent just before a repair may still be answered in time because of it.
+        let answered_by = until.max.saturating_add(BROADCAST_TIMEOUT);
         Some(Self {
             clients: &first.clients,
             nodes: &first.nodes,
@@ -116,7 +120,7 @@ impl<'a> MissedRegion<'a> {
             from: TimeRange::of(by_seed.values().map(|(from, _)| *from)),
             until,
             lasted: TimeRange::of(by_seed.values().map(|(from, until)| since(*from, *until))),
-            repair: repairs.range(first.from..=until.max).next_back().copied(),
+            repair: repairs.range(first.from..=answered_by).next_back().copied(),
             requests: periods.iter().map(|(_, period)| period.requests).sum(),
             missed: periods.iter().map(|(_, period)| period.missed).sum(),
         })

@@ -33,7 +33,7 @@ pub use scenario::{
     SkewSpec, Span, SplitSpec, StepSpec, TrafficSpec, WhatIfError,
 };
 pub use watch::{
-    FinishedSearch, Invariant, Question, Recipients, SearchFilter, SentEvent, SentRequest, Settled,
-    UsedRoute, Violation, Watch,
+    BROADCAST_TIMEOUT, FinishedSearch, Invariant, Question, Recipients, SearchFilter, SentEvent,
+    SentRequest, Settled, UsedRoute, Violation, Watch,
 };
 pub use world::{Ending, NodeResponses, OPERATOR, Slot, Startup, World};

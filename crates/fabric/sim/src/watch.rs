@@ -34,7 +34,7 @@ use self::{
 };
 pub use self::{
     node_events::SentEvent,
-    requests::{Question, Recipients, SentRequest},
+    requests::{BROADCAST_TIMEOUT, Question, Recipients, SentRequest},
     settled::Settled,
     used_routes::UsedRoute,
     verdicts::{FinishedSearch, SearchFilter},

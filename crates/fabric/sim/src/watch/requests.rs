@@ -13,7 +13,7 @@ use crate::{message::number_of, trust::Client};
 /// sent and the adverts have spread.
 const NATIVE_GRACE: Duration = Duration::from_secs(8);
 /// The time for which a client waits for the answers to a broadcast.
-const BROADCAST_TIMEOUT: Duration = Duration::from_secs(2);
+pub const BROADCAST_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time for which a client waits for the answers of named nodes, or of a service.
 const DIRECTED_TIMEOUT: Duration = Duration::from_secs(10);
 
