@@ -18,6 +18,8 @@ class Halts:
         self.expected: dict[str, bool | None] = {}
         # The regions that gave the orders since the last verification. No other may know these orders yet.
         self.givers: dict[str, str] = {}
+        # The region that last halted each caller.
+        self.issuers: dict[str, str] = {}
         self.misdated: set[str] = set()
         self.turns: dict[str, asyncio.Lock] = collections.defaultdict(asyncio.Lock)
 
@@ -35,8 +37,10 @@ class Halts:
             if output.code == 0:
                 self.expected[caller] = None if caller in self.misdated else is_halted
                 self.givers[caller] = region_of(gateway)
+                if words[0] == "halt":
+                    self.issuers[caller] = region_of(gateway)
                 return ""
-            if output.code != USAGE_ERROR and "cannot connect" not in output.err and "no such order" not in output.err:
+            if output.code != USAGE_ERROR and "cannot connect" not in output.err and "no such" not in output.err:
                 self.expected[caller] = None
             return f"{output.code} {output.err or output.out}"
 

@@ -65,7 +65,7 @@ async fn kill_and_start_all(fabric: &mut Fabric) {
 async fn a_halt_and_its_lift_survive_the_death_of_all_gateways() {
     let mut fabric =
         Fabric::up(|options| (options.regions, options.gateways, options.nodes) = (2, 1, 1)).await;
-    assert!(order(&fabric, "halt --forever").await.contains("halted until it is lifted"));
+    assert!(order(&fabric, "halt").await.contains("halted until it is lifted"));
     kill_and_start_all(&mut fabric).await;
     let answers = fabric.answers(&["ping", "--region", "us", "--timeout", "2"]).await;
     assert!(answers.keys().all(|node| fabric.nodes_of("us").contains(node)), "{answers:?}");
@@ -120,7 +120,7 @@ async fn gateway_that_starts_alone_warns_that_it_may_lack_halts() {
     fabric.lab.gateway_mut("us-1").unwrap().process_mut().start().unwrap();
     fabric.whole().await;
     until_halted(&fabric, &GATEWAYS, &["missed"]).await;
-    assert!(!at(&fabric, "eu-1", resume).await.contains(WARNING));
+    assert!(!at(&fabric, "eu-1", &format!("{resume} --issued-by us")).await.contains(WARNING));
     until_halted(&fabric, &GATEWAYS, &[]).await;
 }
 
@@ -173,20 +173,23 @@ async fn routine_commands_name_the_emergency_halt_that_they_touch() {
         let text = at(&fabric, gateway, &format!("{command} --caller choria=a --wait 30s")).await;
         assert!(expected.iter().all(|part| text.contains(part)), "{command}: {text}");
     };
-    let incident = "halt --forever --reason incident";
+    let incident = "halt --reason incident";
     prints("eu-1", incident, &["enter or leave eu, us"]).await;
-    prints("us-1", "halt --for 1h", &[INCIDENT, "resume --own"]).await;
+    prints("us-1", "halt --for 1h", &[INCIDENT]).await;
     until_halted(&fabric, &GATEWAYS, &["a", "a"]).await;
     prints("us-1", "resume --own", &[&format!("still in force: {INCIDENT}"), "2 of 2"]).await;
-    prints("eu-1", "halt --for 1h --no-shorten", &[&format!("in force: {INCIDENT}")]).await;
-    prints("eu-1", "halt --for 1h", &[&format!("shortens {INCIDENT}"), "halt --forever"]).await;
+    for command in ["halt --for 1h", "halt --for 1h --no-shorten"] {
+        prints("eu-1", command, &[&format!("in force: {INCIDENT}"), "(warning)"]).await;
+    }
+    let shorten = "halt --for 1h --shorten";
+    prints("eu-1", shorten, &[&format!("shortens {INCIDENT}"), "restore it: antiphon halt"]).await;
     prints("eu-1", incident, &[]).await;
-    prints("us-1", "resume", &[&format!("lifted {INCIDENT}")]).await;
+    prints("us-1", "resume --issued-by eu", &[&format!("lifted {INCIDENT}")]).await;
     let list = at(&fabric, "eu-1", "halt list --lifted").await;
     assert!(list.contains("incident") && list.contains("LIFTED IN"), "{list}");
-    prints("eu-1", "halt --for 1h", &[&format!("shortens {INCIDENT}"), "us had lifted it"]).await;
+    prints("eu-1", shorten, &[&format!("shortens {INCIDENT}"), "us had lifted it"]).await;
     prints("eu-1", incident, &[]).await;
-    prints("us-1", "resume", &[]).await;
+    prints("us-1", "resume --issued-by eu", &[]).await;
 
     let policy = fabric.folder().join("separate.toml");
     fs::write(&policy, "halts = 'separate'\n").unwrap();
@@ -198,8 +201,46 @@ async fn routine_commands_name_the_emergency_halt_that_they_touch() {
         );
     }
     at(&fabric, "us-1", "halt --caller choria=b --wait 0s").await;
-    exiting_with(2, &fabric, "us-1", "resume --all").await;
+    exiting_with(2, &fabric, "us-1", "resume --all --issued-by eu").await;
+    exiting_with(1, &fabric, "us-1", "resume --all").await;
     until_halted(&fabric, &["us-1"], &["a"]).await;
     prints("eu-1", "resume", &[&format!("lifted {INCIDENT}")]).await;
     until_halted(&fabric, &GATEWAYS, &[]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resume_leaves_the_halt_of_another_region_and_offers_to_lift_it_only_if_that_is_lost() {
+    let mut fabric =
+        Fabric::up(|options| (options.regions, options.gateways, options.nodes) = (2, 1, 1)).await;
+    at(&fabric, "eu-1", "halt --caller choria=a* --reason incident --wait 30s").await;
+    for subject in ["--caller choria=a*", "--caller choria=alice"] {
+        at(&fabric, "us-1", &format!("halt {subject} --for 1h --wait 30s")).await;
+        // The second time, this region has no halt of its own.
+        for _ in 0..2 {
+            let text = exiting_with(1, &fabric, "us-1", &format!("resume {subject}")).await;
+            let names = ["(incident; forever)", "at eu-1", "ask the operators of eu"];
+            assert!(names.iter().all(|part| text.contains(part)), "{text}");
+            assert!(!text.contains("--issued-by"), "{text}");
+        }
+    }
+    exiting_with(1, &fabric, "us-1", "resume --all").await;
+    at(&fabric, "us-1", "resume --all --own").await;
+    until_halted(&fabric, &GATEWAYS, &["a*"]).await;
+
+    kill(&mut fabric, "eu-1");
+    let offer = async || {
+        let text = exiting_with(1, &fabric, "us-1", "resume --all").await;
+        text.contains("antiphon resume --issued-by eu --caller").then_some(())
+    };
+    wait::until(PATIENCE, offer).await.expect("eu is lost");
+    at(&fabric, "us-1", "resume --all --issued-by eu --wait 0s").await;
+    until_halted(&fabric, &["us-1"], &[]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn link_stays_down_until_it_is_lifted() {
+    let fabric =
+        Fabric::up(|options| (options.regions, options.gateways, options.nodes) = (2, 1, 1)).await;
+    let text = at(&fabric, "eu-1", "link down us").await;
+    assert!(text.contains("held down until it is lifted"), "{text}");
 }

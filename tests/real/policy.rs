@@ -127,7 +127,7 @@ async fn halted(fabric: &Fabric) {
     assert!(code == Some(2) && explained.contains("drill"), "{explained}");
     let nothing = say(fabric, "us-1", "resume --caller choria=nobody").await;
     assert_eq!(nothing.1, Some(2), "{}", nothing.0);
-    assert_eq!(say(fabric, "us-2", "resume --collective mcollective").await.1, Some(0));
+    assert_eq!(say(fabric, "us-2", "resume --all --issued-by eu").await.1, Some(0));
     for gateway in fabric.gateways() {
         until(fabric, gateway.name(), "halt list", "nothing is halted").await;
     }

@@ -76,6 +76,7 @@ async fn halts_stay_with_their_region(fabric: &Fabric) {
     assert!(candidates.iter().any(is_asked), "{explained}");
 
     assert_eq!(at(fabric, "eu-1", "halt --collective mcollective").await.0, 0);
+    at(fabric, "ap-1", "resume --collective mcollective --issued-by eu").await;
     at(fabric, "ap-1", "resume --collective mcollective").await;
     let has_lift =
         async || (!at(fabric, "eu-1", "halt list").await.1.contains("ap-1")).then_some(());

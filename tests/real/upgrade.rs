@@ -6,7 +6,7 @@ use antiphon_lab::{pki::Profile, wait};
 use antiphon_tests::{Fabric, Load, program};
 
 use crate::real::{
-    lasting_halts::{at, until_halted},
+    lasting_halts::{at, exiting_with, until_halted},
     long::rolling::RATE,
 };
 
@@ -35,18 +35,24 @@ async fn an_upgrade_and_the_way_back_lose_and_double_nothing() {
         for gateway in GATEWAYS {
             fabric.restart_as(gateway, to).await;
             if gateway == "eu-1" {
-                // Each release lifts a halt of the other one.
                 order(&fabric, "eu-1", "halt --forever", "during").await;
                 until_halted(&fabric, &GATEWAYS, &["always", &before, &during]).await;
-                order(&fabric, "eu-1", "resume", "before").await;
-                order(&fabric, "us-2", "resume", "during").await;
+                // Only this release can lift for another region. The previous one follows its lift.
+                let (lifting, issuer, when) = if *to == previous {
+                    ("us-2", "eu", "during")
+                } else {
+                    ("eu-1", "us", "before")
+                };
+                order(&fabric, lifting, &format!("resume --issued-by {issuer}"), when).await;
+                let own = if when == "during" { "before" } else { "during" };
+                order(&fabric, lifting, "resume", own).await;
                 until_halted(&fabric, &GATEWAYS, &["always"]).await;
             }
         }
         fabric.whole().await;
         order(&fabric, "us-1", "halt", "after").await;
         until_halted(&fabric, &GATEWAYS, &["always", &format!("{what}-after")]).await;
-        order(&fabric, "eu-2", "resume", "after").await;
+        order(&fabric, "us-2", "resume", "after").await;
         until_halted(&fabric, &GATEWAYS, &["always"]).await;
         let answered = load.end().await;
         println!("{what}, to {}: {answered}", to.display());
@@ -67,7 +73,9 @@ async fn a_renewal_beside_the_previous_release_spreads_and_is_no_disagreement() 
         fabric.restart_as(gateway, &previous).await;
     }
     fabric.whole().await;
-    at(&fabric, "us-1", "halt --caller choria=lifted --forever --wait 30s").await;
+    at(&fabric, "eu-1", "halt --caller choria=lifted --wait 30s").await;
+    let refused = "resume --caller choria=lifted --issued-by eu";
+    assert!(exiting_with(2, &fabric, "us-1", refused).await.contains("0.12.0"));
     at(&fabric, "eu-1", "resume --caller choria=lifted --wait 30s").await;
     at(&fabric, "eu-1", "halt --caller choria=always --forever --wait 30s").await;
 

@@ -1,8 +1,6 @@
 //! A site with its own CA joins two data centres, as `docs/sites.md` describes. Here `eu` is the hub,
 //! and `ap` the site.
 
-use std::fs;
-
 use toml::Table;
 
 use super::Operator;
@@ -27,7 +25,6 @@ async fn configure_hub(operator: &Operator, sections: &Table) {
 async fn site_joins_two_data_centres_and_check_names_each_omitted_step() {
     let mut operator = Operator::with_two_regions().await;
     let hub: Table = renamed(&settings("sites.md", "[spokes]").to_string()).parse().unwrap();
-    fs::write(operator.fabric.folder().join("policy.toml"), "follow_halts = ['eu', 'us']").unwrap();
     configure_hub(&operator, &hub).await;
     let commands = renamed(&blocks("sites.md", &["add-site"])).replace("\\\n", " ");
     for line in commands.replace("ca.pem", "ap-ca.pem").lines() {

@@ -64,6 +64,16 @@ pub const SPECIFIC: &[ExitCodes] = &[
         ],
     },
     ExitCodes {
+        commands: &["resume"],
+        meanings: &[
+            (Good, "the halts are lifted"),
+            (Warning, "another region's halt still blocks these requests, unless you give --own"),
+            (Problem, "there is no such halt, or this region may not lift it"),
+            (Unanswered, "the gateway did not reply"),
+            (Usage, "an option is invalid"),
+        ],
+    },
+    ExitCodes {
         commands: &["tasks run"],
         meanings: &[
             (Good, "the task succeeded on all nodes; with --job, the job is finished"),

@@ -107,7 +107,13 @@ impl Known<'_> {
             is_site: core.spokes.contains(&core.region),
             removed: daemon.regions.as_ref().map_or(&none, |list| &list.removed),
         };
-        settings.follows(region)
+        let is_site = |region: &RegionId| {
+            core.spokes.contains(region)
+                || core.regions.iter().any(|view| view.region == *region && view.spoke)
+        };
+        let ignores_sites =
+            settings.policy.follow_halts.leaves_out_sites() && !is_site(&core.region);
+        settings.follows(region) && !(ignores_sites && is_site(region))
     }
 
     fn accepts_lifts_of(&self, region: &RegionId) -> bool {
@@ -138,6 +144,7 @@ pub fn advice_for_hub(core: &Snapshot) -> Option<String> {
     let centres = centres
         .filter(|region| !core.spokes.contains(region) && !policy.shut_out.contains(*region));
     match &policy.follow_halts {
+        Follow::DataCentres => None,
         Follow::Any => {
             let quoted: Vec<_> = centres.map(|region| format!("\"{region}\"")).collect();
             Some(format!(

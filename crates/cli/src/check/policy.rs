@@ -157,10 +157,11 @@ pub(super) const CHECKS: &[Check] = &[
         title: "No operator has halted anything",
         meaning: "An operator has halted a collective, a caller or the requests between two \
                   regions, or has disabled links. Halted requests are dropped, and messages avoid \
-                  disabled links. These orders expire within a month, unless they were given with \
-                  --forever.",
+                  disabled links. These orders last until they are lifted, unless they were given \
+                  with --for.",
         next: Advice::hint(
-            "run antiphon resume, or antiphon link up REGION, once the reason is gone",
+            "once the reason is gone, run antiphon resume, or antiphon link up REGION, in the region \
+             that gave the order",
         ),
         test: Test::Running(orders),
     },
@@ -425,9 +426,7 @@ fn policies(evidence: &Evidence) -> Outcome {
         return Outcome::inapplicable("no two gateways of one region were asked");
     }
     let differ = regions.iter().filter(|(_, reports)| {
-        let mut policies = reports.iter().map(|report| &report.core.policy.policy);
-        let first = policies.next();
-        policies.any(|other| Some(other) != first)
+        reports.iter().any(|one| reports.iter().any(|other| !one.has_same_policy(other)))
     });
     let findings = differ.map(|(region, reports)| {
         let names = human::list(reports.iter().map(|report| &report.core.gateway));
@@ -489,10 +488,7 @@ fn orders(evidence: &Evidence) -> Outcome {
         let what = format!("{what}: halted in {places} {since} ago by {by} of region {region}");
         let because = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
         let finding = Finding::warning(format!("{what}{because}, {left}"));
-        finding.next(match view.order.stop.is_halt() {
-            true => "antiphon resume, once the reason is gone",
-            false => "antiphon link up REGION, once the reason is gone",
-        })
+        finding.next(format!("{} in {region}, once the reason is gone", halts::lift(view)))
     });
     let is_known = evidence.reports().any(|report| !report.core.is_uncompared);
     let good = if is_known { "nothing is halted" } else { "" };

@@ -197,7 +197,7 @@ fn describe(fault: &Fault<'_>, settings: &Settings) -> String {
              have missed a lift: give the halt again, or run {}",
             super::halts::what(view),
             antiphon_core::LIFT_KEPT.as_secs() / 86_400,
-            super::halts::lift(view),
+            super::halts::lift_anywhere(view),
         ),
         Fault::OwnHaltUnproven(view) => format!(
             "does not apply {}, because only another region has it, without a valid signature: give \

@@ -83,7 +83,13 @@ pub(crate) fn what(view: &OrderView) -> String {
     }
 }
 
-/// Returns the command that lifts an order.
+/// Returns the command that lifts an order, for a gateway that may be in another region.
+pub(crate) fn lift_anywhere(view: &OrderView) -> CommandLine {
+    let command = lift(view);
+    if view.order.stop.is_halt() { command.option("--issued-by", &view.region) } else { command }
+}
+
+/// Returns the command that lifts an order in the region that gave it.
 pub(crate) fn lift(view: &OrderView) -> CommandLine {
     let command = match &view.order.stop {
         Stop::Collective { .. } | Stop::Caller { .. } | Stop::Pair { .. } => {

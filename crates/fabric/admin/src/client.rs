@@ -261,10 +261,17 @@ impl Client {
             serde_json::to_vec(&OrderWithTerms { order: order.clone() })?.into()
         };
         let refused = |status: Status| {
-            if status.code() == Code::InvalidArgument {
-                invalid_or_refused(status)
-            } else {
+            if status.code() != Code::InvalidArgument {
                 declined(status)
+            } else if matches!(order.terms, OrderTerms::IssuedBy(_))
+                && status.message().starts_with("missing field")
+            {
+                // An earlier release cannot read these terms, and then fails to read a plain order.
+                declined(Status::failed_precondition(
+                    "--issued-by needs a gateway of 0.12.0 or later: nothing was lifted",
+                ))
+            } else {
+                invalid_or_refused(status)
             }
         };
         let reply = self.client.order(OrderRequest { json }).await.map_err(refused)?;

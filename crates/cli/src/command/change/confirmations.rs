@@ -25,23 +25,16 @@ pub(super) struct Awaited {
 }
 
 /// The effect that a gateway has to confirm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
     Halted,
-    Resumed,
-    /// Our region's halt has ended. Those of other regions may stay.
-    Withdrawn,
+    /// The halts that a lift with these terms is meant to end have ended. Others may stay.
+    Lifted(OrderTerms),
 }
 
 impl Goal {
     pub(super) fn of(given: &OrderGiven) -> Self {
-        if given.is_stop {
-            Self::Halted
-        } else if given.terms == OrderTerms::OwnOnly {
-            Self::Withdrawn
-        } else {
-            Self::Resumed
-        }
+        if given.is_stop { Self::Halted } else { Self::Lifted(given.terms.clone()) }
     }
 }
 
@@ -90,7 +83,7 @@ pub(super) async fn wait(
     });
     let reach = match awaited.goal {
         Goal::Halted => names(confirmed.iter().collect::<BTreeSet<_>>()),
-        Goal::Resumed | Goal::Withdrawn => None,
+        Goal::Lifted(_) => None,
     };
     let reach =
         reach.map(|regions| format!("the halt applies to requests that enter or leave {regions}"));
@@ -120,7 +113,7 @@ async fn confirm(
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             let progress = match timeout_at(deadline, asked.ask(target, &query, left)).await {
-                Ok(Ok(Ok(answer))) => progress(&answer.content, part, awaited.goal),
+                Ok(Ok(Ok(answer))) => progress(&answer.content, part, &awaited.goal),
                 Ok(Ok(Err(why))) => Progress::Pending(why),
                 Ok(Err(failure)) => Progress::Declined(failure.to_string()),
                 Err(_) => return Err(reason),
@@ -136,13 +129,12 @@ async fn confirm(
     Ok(())
 }
 
-fn progress(view: &EffectsView, orders: &[(Stop, OrderId)], goal: Goal) -> Progress {
+fn progress(view: &EffectsView, orders: &[(Stop, OrderId)], goal: &Goal) -> Progress {
     let effects = view.effects.iter().chain(std::iter::repeat(&OrderEffect::Missing));
     for ((stop, id), effect) in orders.iter().zip(effects) {
         return match effect {
             OrderEffect::InForce => continue,
-            OrderEffect::StillStopped(region)
-                if goal == Goal::Withdrawn && *region != id.region =>
+            OrderEffect::StillStopped(region) if matches!(goal, Goal::Lifted(terms) if !terms.lifts_halts_of(region, &id.region)) =>
             {
                 continue;
             }
@@ -178,7 +170,7 @@ mod tests {
         let order = (Stop::Caller { caller: "choria=alice".parse().unwrap() }, id);
         let of = |effects: &[OrderEffect], is_stored| {
             let view = EffectsView { effects: effects.to_vec(), is_stored, ..Default::default() };
-            progress(&view, &[order.clone(), order.clone()], Goal::Halted)
+            progress(&view, &[order.clone(), order.clone()], &Goal::Halted)
         };
         use OrderEffect::{InForce, Missing, NotFollowed};
         assert_eq!(of(&[InForce, InForce], true), Progress::Confirmed);

@@ -2,8 +2,9 @@
 
 mod extent;
 mod others;
+mod resume;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use antiphon_admin::{Answer, Fault, Report};
 use antiphon_core::{
@@ -14,6 +15,7 @@ use antiphon_gateway::config::{CallerIds, complete_caller, unmatched_caller};
 use antiphon_wire::Collective;
 use anyhow::anyhow;
 
+pub use self::resume::{ResumeArgs, resume};
 use super::{
     confirmations::{self, Awaited, Goal},
     effect,
@@ -42,30 +44,12 @@ pub struct HaltArgs {
     what: What,
     #[command(flatten)]
     terms: Terms,
-    /// If this region already has a longer halt for the same requests, keep that one; useful in
-    /// scheduled scripts
-    #[arg(long)]
+    /// Replace this region's halt of the same requests, even if that one lasts longer
+    #[arg(long, conflicts_with = "no_shorten")]
+    shorten: bool,
+    /// Keep this region's halt of the same requests if it lasts at least as long
+    #[arg(long, hide = true)]
     no_shorten: bool,
-    #[command(flatten)]
-    wait: Wait,
-    #[command(flatten)]
-    admin: AdminArgs,
-}
-
-/// The arguments of `antiphon resume`.
-#[derive(Clone, Debug, clap::Args)]
-pub struct ResumeArgs {
-    #[command(flatten)]
-    what: What,
-    /// Lift every halt that applies here, and every halt that this region has issued
-    #[arg(long, conflicts_with_all = ["collective", "caller", "between"])]
-    all: bool,
-    /// Lift only the halts that this region has issued
-    #[arg(long)]
-    own: bool,
-    /// The reason, which is shown to all operators
-    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
-    reason: String,
     #[command(flatten)]
     wait: Wait,
     #[command(flatten)]
@@ -109,11 +93,11 @@ struct What {
 /// The duration and the reason of an operator's order.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Terms {
-    /// How long it lasts, such as 30m or 12h; at most 30d [default: 30d]
+    /// How long it lasts, such as 30m or 12h; at most 30d [default: until it is lifted]
     #[arg(long = "for", value_name = "TIME", value_parser = lasts)]
     lasts: Option<Duration>,
-    /// Never expire; it lasts until an operator lifts it
-    #[arg(long, conflicts_with = "lasts")]
+    /// Last until an operator lifts it, which is the default
+    #[arg(long, conflicts_with = "lasts", hide = true)]
     forever: bool,
     /// The reason, which is shown to all operators
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
@@ -121,8 +105,12 @@ pub struct Terms {
 }
 
 impl Terms {
-    pub(super) fn lasts(&self) -> Option<Duration> {
-        self.forever.then_some(FOREVER).or(self.lasts)
+    pub(super) fn lasts(&self) -> Duration {
+        self.lasts.unwrap_or(FOREVER)
+    }
+
+    fn is_given(&self) -> bool {
+        self.lasts.is_some() || self.forever || !self.reason.is_empty()
     }
 }
 
@@ -134,7 +122,7 @@ fn lasts(text: &str) -> Result<Duration, String> {
     let lasts = humantime::parse_duration(text).ok();
     lasts
         .filter(|lasts| (Duration::from_secs(1)..=ORDER_LASTS_MAX).contains(lasts))
-        .ok_or_else(|| "expected 1s to 30d, such as 30m; for longer, use --forever".to_owned())
+        .ok_or_else(|| "expected 1s to 30d, such as 30m; for longer, leave --for out".to_owned())
 }
 
 fn wait(text: &str) -> Result<Duration, String> {
@@ -163,16 +151,19 @@ pub async fn halt(args: &HaltArgs) -> Result<Exit, Failure> {
         let resource = if *lifted { Resource::HaltsWithLifted } else { Resource::Halts };
         return Box::pin(read::run(&resource, read)).await;
     }
-    let (lasts, reason) = (args.terms.lasts(), &args.terms.reason);
     match args.what.stop()? {
         Some(stop) => {
             require_callers(&stop)?;
             let asked = args.admin.connect().await?;
-            let terms = if args.no_shorten { OrderTerms::NoShorten } else { OrderTerms::Usual };
-            let halt = OrderGiven { terms, ..order(stop, true, reason, lasts) };
-            give(asked, vec![halt], args.wait.wait).await
+            let lasts = args.terms.lasts();
+            // A halt without an end shortens none. It replaces the earlier one, because that is how
+            // an operator gives a halt again, for example after its signature was revoked.
+            let replaces = args.shorten || (lasts == FOREVER && !args.no_shorten);
+            let terms = if replaces { OrderTerms::Usual } else { OrderTerms::NoShorten };
+            let halt = OrderGiven { terms, ..order(stop, true, &args.terms.reason, Some(lasts)) };
+            Ok(give(asked, vec![halt], args.wait.wait).await?.exit)
         }
-        None if lasts.is_some() || args.no_shorten || !reason.is_empty() => {
+        None if args.terms.is_given() || args.shorten || args.no_shorten => {
             let wanted = "nothing to halt: add --collective, --caller or --between";
             Err(Failure::usage(anyhow!(wanted)))
         }
@@ -194,63 +185,15 @@ fn require_callers(stop: &Stop) -> Result<(), Failure> {
     }
 }
 
-/// Lifts halts.
-pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
-    let terms = if args.own { OrderTerms::OwnOnly } else { OrderTerms::Usual };
-    let lift = |stop| OrderGiven { terms, ..order(stop, false, &args.reason, None) };
-    if let Some(stop) = args.what.stop()? {
-        return give_lift(&args.admin, lift(stop), args.wait.wait).await;
-    }
-    if !args.all {
-        let wanted = "name the halt with --collective, --caller or --between, or add --all: see antiphon halt list";
-        return Err(Failure::usage(anyhow!(wanted)));
-    }
-    let mut asked = args.admin.connect().await?;
+/// Returns the gateway's report before a lift, and warns if the gateway may have missed orders,
+/// because it refuses to lift those.
+pub(super) async fn report_before_lift(asked: &mut AdminConnection) -> Result<Report, Failure> {
     let report = asked.report().await?;
-    let halts =
-        report.core.orders.iter().filter(|view| view.order.is_stop && view.order.stop.is_halt());
-    let halts = halts.filter(|view| {
-        if view.region == report.core.region {
-            // Our own halt may hold in another region, even if it does not hold here.
-            view.holds || view.lifted_by.is_some() || !view.suppliers.is_empty()
-        } else {
-            view.holds && !args.own
-        }
-    });
-    let halted: BTreeSet<_> = halts.map(|view| view.order.stop.clone()).collect();
-    let lifts: Vec<_> = halted.into_iter().map(lift).collect();
-    warn_of_missed_halts(&report);
-    if lifts.is_empty() {
-        message(if report.core.is_uncompared {
-            "no halt is known"
-        } else if args.own {
-            "this region has halted nothing"
-        } else {
-            "nothing is halted"
-        });
-    }
-    give(asked, lifts, args.wait.wait).await
-}
-
-/// Sends one lift. The warning comes first, because the gateway refuses to lift an order that it missed.
-pub(super) async fn give_lift(
-    admin: &AdminArgs,
-    lift: OrderGiven,
-    wait: Duration,
-) -> Result<Exit, Failure> {
-    let mut asked = admin.connect().await?;
-    // An operator who may give orders may lack the right to read reports.
-    if let Ok(report) = asked.report().await {
-        warn_of_missed_halts(&report);
-    }
-    give(asked, vec![lift], wait).await
-}
-
-fn warn_of_missed_halts(report: &Report) {
-    if let Some(doubt) = doubt([report]) {
+    if let Some(doubt) = doubt([&report]) {
         let gateway = &report.core.gateway;
         message(format_args!("{doubt}: see antiphon halt list when {gateway} has a link"));
     }
+    Ok(report)
 }
 
 pub(super) fn order(
@@ -269,16 +212,23 @@ pub(super) fn order(
     }
 }
 
+/// The result of an operator's orders.
+pub(super) struct OrdersOutcome {
+    pub(super) exit: Exit,
+    /// The orders that the gateway knew after the last one that it accepted.
+    known: Option<Answer<Vec<OrderView>>>,
+}
+
 /// Sends an operator's orders to the gateway, one after the other, and prints the result of each. Then
 /// waits for the other gateways to confirm them, for `wait` at most.
 pub(super) async fn give(
     mut asked: AdminConnection,
     orders: Vec<OrderGiven>,
     wait: Duration,
-) -> Result<Exit, Failure> {
+) -> Result<OrdersOutcome, Failure> {
     let mut exit = Exit::Good;
     let mut in_force = Vec::new();
-    let mut giver = None;
+    let mut last_answer = None;
     for order in &orders {
         let known = match asked.order(order.clone()).await {
             Ok(known) => known,
@@ -305,8 +255,11 @@ pub(super) async fn give(
                 exit = Exit::Problem;
             }
         }
-        giver = Some(Target { gateway: known.gateway, region: known.region });
+        last_answer = Some(known);
     }
+    let giver = last_answer
+        .as_ref()
+        .map(|known| Target { gateway: known.gateway.clone(), region: known.region.clone() });
     let confirming = async {
         let giver = giver.clone().filter(|_| !wait.is_zero() && !in_force.is_empty())?;
         let awaited = Awaited { orders: in_force, goal: Goal::of(orders.first()?) };
@@ -321,7 +274,7 @@ pub(super) async fn give(
     reach.into_iter().chain(confirmed).flatten().for_each(message);
     // These come last, because a mistyped halt is confirmed like any other.
     doubts.into_iter().for_each(message);
-    Ok(exit)
+    Ok(OrdersOutcome { exit, known: last_answer })
 }
 
 /// Returns the order that the gateway has just accepted, unless that has no effect there.
@@ -379,10 +332,18 @@ fn tell(asked: &AdminConnection, given: &OrderGiven, known: &Answer<Vec<OrderVie
     };
     let holding = known.content.iter().filter(|view| view.holds && is_same(view));
     match holding.max_by_key(|view| (view.region == known.region, view.order.until)) {
-        Some(OrderView { region, .. }) if !is_stop => message(format_args!(
-            "{}: {stop}: the order of this region is lifted, but still {held} by region {region}",
-            asked.address()
-        )),
+        Some(OrderView { region, .. }) if !is_stop => {
+            let issuer = match &given.terms {
+                OrderTerms::IssuedBy(issuer) => format!("region {issuer}"),
+                OrderTerms::Usual | OrderTerms::OwnOnly | OrderTerms::NoShorten => {
+                    "this region".to_owned()
+                }
+            };
+            message(format_args!(
+                "{}: {stop}: the order of {issuer} is lifted, but still {held} by region {region}",
+                asked.address()
+            ));
+        }
         Some(view) => {
             let until = if view.order.is_forever() {
                 "it is lifted".to_owned()

@@ -8,7 +8,7 @@ use anyhow::anyhow;
 
 use super::{
     effect::unknown_region,
-    halt::{Terms, give, give_lift, order},
+    halt::{Terms, give, order, report_before_lift},
 };
 use crate::{
     Exit, Failure,
@@ -46,12 +46,16 @@ pub async fn run(command: Command) -> Result<Exit, Failure> {
         Command::Down { region, terms, admin } => {
             let mut asked = admin.connect().await?;
             require_known(&mut asked, &region).await?;
-            let order = order(Stop::Link { with: region }, true, &terms.reason, terms.lasts());
-            give(asked, vec![order], Duration::ZERO).await
+            let lasts = Some(terms.lasts());
+            let order = order(Stop::Link { with: region }, true, &terms.reason, lasts);
+            Ok(give(asked, vec![order], Duration::ZERO).await?.exit)
         }
         Command::Up { region, reason, admin } => {
+            let mut asked = admin.connect().await?;
+            // An operator who may give orders may lack the right to read.
+            report_before_lift(&mut asked).await.ok();
             let order = order(Stop::Link { with: region }, false, &reason, None);
-            give_lift(&admin, order, Duration::ZERO).await
+            Ok(give(asked, vec![order], Duration::ZERO).await?.exit)
         }
     }
 }

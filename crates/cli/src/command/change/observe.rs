@@ -52,5 +52,5 @@ pub async fn run(args: &Args) -> Result<Exit, Failure> {
     };
     let stop = Stop::Forwarding { collective: args.collective.clone() };
     let asked = args.admin.connect().await?;
-    give(asked, vec![order(stop, is_stop, &args.reason, None)], Duration::ZERO).await
+    Ok(give(asked, vec![order(stop, is_stop, &args.reason, None)], Duration::ZERO).await?.exit)
 }

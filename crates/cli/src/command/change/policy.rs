@@ -6,7 +6,6 @@ use std::{
 };
 
 use antiphon_admin::{PolicyOutcome, Purpose, ReportQuery, orders::warn_of_return};
-use antiphon_core::Snapshot;
 use antiphon_gateway::config;
 use antiphon_text::read_sound_text;
 use clap::Subcommand;
@@ -123,13 +122,11 @@ async fn places(asked: &mut AdminConnection) -> Option<String> {
     let (mut reports, silent) = asking.await.ok()?;
     reports.push(own.clone());
     reports.sort_by(|report, other| report.core.gateway.cmp(&other.core.gateway));
-    let (same, other): (Vec<&Snapshot>, Vec<&Snapshot>) = reports
-        .iter()
-        .map(|report| &report.core)
-        .partition(|core| core.policy.policy == own.core.policy.policy);
-    let mut text = human::list(same.iter().map(|core| &core.gateway));
+    let (same, other): (Vec<_>, Vec<_>) =
+        reports.iter().partition(|report| report.has_same_policy(&own));
+    let mut text = human::list(same.iter().map(|report| &report.core.gateway));
     if !other.is_empty() {
-        let other = human::list(other.iter().map(|core| &core.gateway));
+        let other = human::list(other.iter().map(|report| &report.core.gateway));
         text += &format!(", but not yet at {other}: apply it there too");
     }
     text.extend(

@@ -102,9 +102,34 @@ fn hub_is_advised_to_follow_all_data_centres_and_no_site() {
     let advice = check::halts::advice_for_hub;
     assert_eq!(advice(&core), None);
     core.spokes.regions.insert("ap".parse().unwrap());
+    assert_eq!(advice(&core), None);
+    core.policy.policy.follow_halts = Follow::Any;
     assert!(advice(&core).unwrap().contains(r#"follow_halts = ["eu", "us"]"#));
     core.policy.policy.follow_halts = Follow::Regions([].into());
     assert!(advice(&core).unwrap().contains("does not follow the halts of us:"));
     core.policy.policy.follow_halts = Follow::Regions(["us".parse().unwrap()].into());
     assert_eq!(advice(&core), None);
+}
+
+#[test]
+fn halt_of_a_site_that_only_the_site_applies_is_no_difference() {
+    for (follow_halts, is_problem) in [(Follow::default(), false), (Follow::Any, true)] {
+        let found = differs(|core| {
+            let holds = core.region.as_str() == "us";
+            core.spokes.regions.insert("us".parse().unwrap());
+            core.policy.policy.follow_halts = follow_halts.clone();
+            core.orders.push(OrderView { holds, followed: holds, ..halt_of_us() });
+        });
+        assert_eq!(found, is_problem, "{follow_halts:?}");
+    }
+}
+
+#[test]
+fn default_of_an_earlier_release_is_no_other_policy() {
+    let report = cases::first(&mut good::evidence()).clone();
+    let mut sibling = report.clone();
+    sibling.core.policy.policy.follow_halts = Follow::Any;
+    assert!(!report.has_same_policy(&sibling));
+    sibling.daemon.version = "0.11.0".to_owned();
+    assert!(report.has_same_policy(&sibling));
 }

@@ -2,8 +2,27 @@
 
 use std::time::Duration;
 
-use antiphon_core::PolicyTrial;
+use antiphon_core::{
+    PolicyTrial,
+    policy::{Follow, Policy},
+};
 use serde::{Deserialize, Serialize};
+
+use super::Report;
+
+impl Report {
+    /// Returns true if two gateways have the same policy in force. Up to 0.11.0, a policy without
+    /// `follow_halts` is reported with `"any"`, so that is no difference during an upgrade.
+    #[must_use]
+    pub fn has_same_policy(&self, other: &Self) -> bool {
+        let (ours, theirs) = (&self.core.policy.policy, &other.core.policy.policy);
+        let is_unnamed = |policy: &Policy| !matches!(policy.follow_halts, Follow::Regions(_));
+        if self.daemon.version != other.daemon.version && is_unnamed(ours) && is_unnamed(theirs) {
+            return *ours == Policy { follow_halts: ours.follow_halts.clone(), ..theirs.clone() };
+        }
+        ours == theirs
+    }
+}
 
 /// The origin of the policy in force.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -33,7 +33,7 @@ pub const ORDERS_NAMED_MAX: usize = 512;
 pub const SUPPLIERS_MAX: usize = 4;
 /// Limit on the entries with one [`OrderKey`] that peers get.
 pub const ORDER_ENTRIES_MAX: usize = 32;
-/// Longest duration of an order that expires, and the default.
+/// Longest duration of an order that expires.
 pub const ORDER_LASTS_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Time for which gateways remember that a region has lifted its own halt without an end.
 pub const LIFT_KEPT: Duration = Duration::from_secs(400 * 24 * 3600);
@@ -282,7 +282,7 @@ pub struct OrderGiven {
     pub by: String,
     /// The reason. A longer text is cut to [`ORDER_TEXT_MAX`] bytes.
     pub reason: String,
-    /// The duration: [`FOREVER`], or at most [`ORDER_LASTS_MAX`], which is also the default.
+    /// The duration: [`FOREVER`], or at most [`ORDER_LASTS_MAX`]. `None` means that limit.
     pub lasts: Option<Duration>,
     /// The halts that it leaves in force.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -290,7 +290,7 @@ pub struct OrderGiven {
 }
 
 /// The halts with the same target that a new order leaves in force.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OrderTerms {
     /// A halt replaces those of its region. A lift ends all that its region may lift.
@@ -300,6 +300,21 @@ pub enum OrderTerms {
     OwnOnly,
     /// A halt leaves those of its region that last longer.
     NoShorten,
+    /// A lift ends only the halts of this region, and so leaves those of its own. Since 0.12.0.
+    IssuedBy(RegionId),
+}
+
+impl OrderTerms {
+    /// Returns true if a lift that the region `lifting` gives with these terms is meant to end the
+    /// halts of `issuer`.
+    #[must_use]
+    pub fn lifts_halts_of(&self, issuer: &RegionId, lifting: &RegionId) -> bool {
+        match self {
+            Self::Usual | Self::NoShorten => true,
+            Self::OwnOnly => issuer == lifting,
+            Self::IssuedBy(region) => issuer == region,
+        }
+    }
 }
 
 /// The reason why an order is rejected.
@@ -317,6 +332,9 @@ pub enum OrderError {
     /// Only our region's halt was to be lifted, but our region has no such halt.
     #[error("{0}: this region has no such halt: see antiphon halt list")]
     NoOwnHalt(Stop),
+    /// Only the halt of this other region was to be lifted, but it has none in force here.
+    #[error("{0}: no such halt of region {1} is in force here: see antiphon halt list")]
+    NoHaltOf(Stop, RegionId),
     /// Another region gave the order, and only that region can lift it.
     #[error("{0} were taken out of use by region {1}: only its operators can lift that")]
     TheirsToLift(Stop, RegionId),

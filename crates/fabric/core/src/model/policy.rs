@@ -42,7 +42,7 @@ const SEPARATE_EVENTS: Rate = Rate { per_second: 20_000, burst: 500_000 };
 /// The rules of a region for requests that leave it, enter it or pass through it.
 ///
 /// The default policy allows everything that `export` in the gateway's configuration names, sets no
-/// rate limits, and follows the halts of all regions.
+/// rate limits, and follows the halts of all data centres.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     /// Requests of our clients for another region.
@@ -53,8 +53,9 @@ pub struct Policy {
     pub transit: Rules,
     /// The rate limits for requests.
     pub limits: RateLimits,
-    /// The other regions whose halts are in force here.
-    #[serde(default)]
+    /// The other regions whose halts are in force here. The default is not written, because 0.11.0
+    /// could not read a report that contains it.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub follow_halts: Follow,
     /// The way in which these halts and ours work together.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -243,8 +244,8 @@ impl Effect {
     }
 }
 
-fn is_default(halts: &Halts) -> bool {
-    *halts == Halts::default()
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 #[cfg(test)]

@@ -388,10 +388,11 @@ fn detail(order: &OrderGiven) -> String {
     });
     let reason: String = order.reason.chars().filter(|c| !c.is_control()).collect();
     let why = if reason.is_empty() { String::new() } else { format!(": {reason}") };
-    let terms = match order.terms {
-        OrderTerms::Usual => "",
-        OrderTerms::OwnOnly => " (--own)",
-        OrderTerms::NoShorten => " (--no-shorten)",
+    let terms = match &order.terms {
+        OrderTerms::Usual => String::new(),
+        OrderTerms::OwnOnly => " (--own)".to_owned(),
+        OrderTerms::NoShorten => " (--no-shorten)".to_owned(),
+        OrderTerms::IssuedBy(region) => format!(" (--issued-by {region})"),
     };
     format!("{}{}{terms}{why}", order.stop, lasts.unwrap_or_default())
 }
@@ -404,6 +405,7 @@ fn not_taken(error: OrderError) -> Status {
         OrderError::Full(_)
         | OrderError::NothingHolds(_)
         | OrderError::NoOwnHalt(_)
+        | OrderError::NoHaltOf(..)
         | OrderError::TheirsToLift(..)
         | OrderError::AtSpoke(..)
         | OrderError::TheirHalt(..) => Status::failed_precondition(error.to_string()),

@@ -19,7 +19,7 @@ use super::{
 pub struct PolicySpec {
     /// Regions or gateways.
     pub of: Vec<String>,
-    /// The other regions whose halts apply. Default: all.
+    /// The other regions whose halts apply. Default: all data centres.
     pub follow_halts: Option<Vec<String>>,
     /// The way in which the halts of several regions work together.
     #[serde(skip_serializing_if = "is_default")]
@@ -105,7 +105,7 @@ impl PolicySpec {
             all.iter().map(|name| names.region(name, key, span)).collect::<Result<_, Fault>>()
         };
         let follow_halts = match &self.follow_halts {
-            None => Follow::Any,
+            None => Follow::default(),
             Some(all) => Follow::Regions(regions("policy.follow_halts", all)?),
         };
         let carriers = self.carriers.as_ref().map(|all| regions("policy.carriers", all));

@@ -177,16 +177,18 @@ impl World {
     /// Returns true if a site has lifted this halt, and the host still takes that site for a data
     /// centre. The lift counts there until the host learns of the site, which takes a hub.
     fn is_lifted_by_unknown_site(&self, slot: Slot, halt: &OrderId, stop: &Stop) -> bool {
+        let mut regions = self.watch().halts.regions_ending(halt, stop);
+        regions.any(|region| *region != halt.region && self.is_unknown_site(slot, region))
+    }
+
+    /// Returns true if a host is in a data centre, and still takes this site for another one.
+    fn is_unknown_site(&self, slot: Slot, region: &RegionId) -> bool {
         let Watch { halts, spokes, .. } = self.watch();
         let config = self.config(slot);
-        let is_unknown_site = |region: &RegionId| {
-            spokes.contains(region)
-                && !config.spokes.contains(region)
-                && !halts.known_sites.get(&slot).is_some_and(|known| known.contains(region))
-        };
-        let mut regions = halts.regions_ending(halt, stop);
-        !spokes.contains(&config.region)
-            && regions.any(|region| *region != halt.region && is_unknown_site(region))
+        spokes.contains(region)
+            && !spokes.contains(&config.region)
+            && !config.spokes.contains(region)
+            && !halts.known_sites.get(&slot).is_some_and(|known| known.contains(region))
     }
 
     /// Returns true if a host is in a site, and neither its configuration nor its files can show that.
@@ -199,7 +201,11 @@ impl World {
 
     fn inspect_halt(&mut self, slot: Slot, position: usize, halt: &OrderEntry) {
         let Some(effect) = self.effect(slot, halt) else { return };
+        let is_site = |region| self.watch().spokes.contains(region);
+        // A data centre follows a site only until it has learned the site's role.
+        let is_passing = is_site(&halt.region) && !is_site(&self.config(slot).region);
         if !halt.order.is_forever()
+            || is_passing
             || self.watch().halts.selective.contains(&slot)
             || self.depends_on_list(&halt.id(), &halt.order.stop)
         {
@@ -297,6 +303,8 @@ impl World {
                 expected.retain(|halt| {
                     found.contains(halt) || !self.is_lifted_by_unknown_site(slot, halt, stop)
                 });
+                let of_sites = found.iter().filter(|halt| self.is_unknown_site(slot, &halt.region));
+                expected.extend(of_sites.cloned());
             }
             if found != expected && !observer.is_undecided() {
                 self.violate_halts(

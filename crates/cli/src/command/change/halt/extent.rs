@@ -27,7 +27,8 @@ pub(super) async fn notes(mut asked: AdminConnection, giver: &Target, stop: &Sto
         && !matches!(stop, Stop::Pair { .. })
     {
         lines.push(format!(
-            "a hub that follows {ours} also stops these requests to and from all other sites"
+            "{ours} is a site, so this stops only requests from and to it; a hub whose follow_halts \
+             includes {ours} also stops those of all other sites"
         ));
     }
     lines.extend(unstopped(stop, &joined));

@@ -1,4 +1,4 @@
-//! Names the other halts of a subject that a new halt or lift has ended, or has left in force.
+//! Names the halts that a new halt or lift has ended, and those that a new halt has left in force.
 
 use std::time::Duration;
 
@@ -10,37 +10,43 @@ use crate::{
     resource::halts::{lifted, with_subject},
 };
 
+const SHARED: &str = "a region has only one halt of these requests, so antiphon resume here also \
+                      ends the earlier one (warning)";
+
 /// Returns the lines for the operator whose command `given` has led to the order `ours`.
 pub(super) fn notes(given: &OrderGiven, ours: &OrderView, known: &[OrderView]) -> Vec<String> {
     if !given.stop.is_halt() {
         return Vec::new();
     }
-    let is_other = |view: &&OrderView| {
-        view.holds && view.order.stop == given.stop && view.region != ours.region
-    };
-    let others: Vec<_> =
-        known.iter().filter(is_other).map(|view| name_halt(&view.region, &view.order)).collect();
-    let mut lines = Vec::new();
     if !given.is_stop {
         let mut ended = lifted::among(known);
         ended.retain(|lifted| lifted.halt.stop == given.stop && lifted.lift == ours.id());
-        lines.extend(
-            ended.iter().map(|lifted| format!("lifted {}", name_halt(lifted.region, lifted.halt))),
-        );
-        lines.extend(others.iter().map(|halt| format!("still in force: {halt}")));
-        return lines;
+        let names = ended.iter().map(|lifted| name_halt(lifted.region, lifted.halt));
+        return names.map(|halt| format!("lifted {halt}")).collect();
     }
+    let mut lines = Vec::new();
     if given.terms == OrderTerms::NoShorten {
         lines.push(format!("in force: {}", name_halt(&ours.region, &ours.order)));
+        let lasts = ours.order.until.saturating_sub(ours.order.made);
+        if given.lasts.is_some_and(|given| lasts > given) || ours.order.reason != given.reason {
+            lines.push(SHARED.to_owned());
+        }
     } else {
-        let shortened = ours.replaced.iter().filter(|old| old.order.until > ours.order.until);
-        lines.extend(shortened.flat_map(|old| shortening(old, ours)));
+        for old in &ours.replaced {
+            if old.order.until > ours.order.until {
+                lines.extend(shortening(old, ours));
+            } else if old.order.reason != ours.order.reason {
+                lines.push(format!("this replaces {}", name_halt(&ours.region, &old.order)));
+                lines.push(SHARED.to_owned());
+            }
+        }
     }
-    lines.extend(others.iter().map(|halt| format!("also in force: {halt}")));
-    if !others.is_empty() {
-        let resume = with_subject(CommandLine::new("antiphon resume --own"), &given.stop);
-        lines.push(format!("to lift only the halt of this region: {resume}"));
-    }
+    let others = known
+        .iter()
+        .filter(|view| view.holds && view.order.stop == given.stop && view.region != ours.region);
+    lines.extend(
+        others.map(|view| format!("also in force: {}", name_halt(&view.region, &view.order))),
+    );
     lines
 }
 
@@ -60,14 +66,13 @@ fn shortening(old: &ReplacedHalt, ours: &OrderView) -> Vec<String> {
         ]),
         None => lines.push(format!("to restore it: {command}")),
     }
-    lines.push("with --no-shorten, a halt never replaces a longer one".to_owned());
     lines
 }
 
 /// Returns the command that gives a halt again, at the time `now`.
 fn restoring(halt: &Order, now: Duration) -> CommandLine {
     let command = if halt.is_forever() {
-        CommandLine::new("antiphon halt --forever")
+        CommandLine::new("antiphon halt")
     } else {
         let left = halt.until.saturating_sub(now).min(ORDER_LASTS_MAX);
         let minutes = left.as_secs().div_ceil(60).max(1);

@@ -150,20 +150,22 @@ fn invented_order_ends_everywhere_when_its_supplier_is_shut_out() {
 }
 
 #[test]
-fn halt_of_a_spoke_reaches_the_hub_and_no_other_spoke() {
+fn halt_of_a_spoke_holds_at_no_data_centre_and_no_other_spoke() {
     let mut net = Net::default();
     let spokes = Spokes { regions: ["s*".parse().unwrap()].into(), ..Spokes::default() };
     net.start("hub", |config| config.spokes = spokes);
-    for spoke in ["s1", "s2"] {
-        net.start(spoke, |_| {});
-        net.link("hub", spoke);
+    for other in ["s1", "s2", "dc"] {
+        net.start(other, |_| {});
+        net.link("hub", other);
     }
     net.handle("s1", halt("local"));
     net.handle("hub", halt("all"));
     restart(&mut net, "s2", Vec::new(), "hub");
     net.run(100);
-    assert_eq!(halted(&net.gateways["hub"]), ["all", "local"]);
-    assert_eq!(halted(&net.gateways["s2"]), ["all"]);
+    assert_eq!(halted(&net.gateways["s1"]), ["all", "local"]);
+    for other in ["hub", "dc", "s2"] {
+        assert_eq!(halted(&net.gateways[other]), ["all"], "{other}");
+    }
     assert!(
         net.gateways
             .values()

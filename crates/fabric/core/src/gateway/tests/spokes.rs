@@ -1,7 +1,10 @@
 //! Spokes: whose notice a gateway accepts, and what a hub refuses and reports.
 
 use super::*;
-use crate::{Order, OrderError, OrderGiven, SpokeNotice, Spokes, Stop};
+use crate::{
+    Order, OrderError, OrderGiven, OrderTerms, SpokeNotice, Spokes, Stop,
+    policy::{Follow, Policy},
+};
 
 const OTHER: LinkId = LinkId(2);
 
@@ -115,6 +118,8 @@ fn site_cannot_lift_the_halt_of_a_hub_while_another_seed_is_silent() {
 
     assert!(knows_ap(&bench), "one seed alone separates no regions");
     assert!(matches!(bench.gateway.may_order(&lift), Err(OrderError::AtSpoke(..))));
+    let lift = OrderGiven { terms: OrderTerms::IssuedBy("hub".parse().unwrap()), ..lift };
+    assert!(matches!(bench.gateway.may_order(&lift), Err(OrderError::AtSpoke(..))));
 }
 
 #[test]
@@ -150,9 +155,34 @@ fn spoke_cannot_lift_the_halt_of_a_hub() {
     assert!(matches!(&holding[..], [only] if only.region.as_str() == "hub"), "it lifts its own");
 }
 
+fn follow(bench: &mut Bench, follow_halts: Follow) {
+    let policy = Box::new(Policy { follow_halts, ..Policy::default() });
+    bench.handle(Event::PolicyApplied { policy });
+}
+
+#[test]
+fn hub_follows_the_halt_of_a_site_only_if_its_policy_says_so() {
+    let named = Follow::Regions(["hub".parse().unwrap()].into());
+    for (site, follow_halts, holds) in [
+        ("hub", Follow::default(), false),
+        ("other", Follow::default(), true),
+        ("hub", Follow::Any, true),
+        ("hub", named, true),
+    ] {
+        let mut bench = Bench::with(Config { spokes: spokes(&[site]), ..config("eu", "eu-1") });
+        follow(&mut bench, follow_halts.clone());
+
+        halt_by_hub(&mut bench);
+
+        let [halt] = bench.gateway.orders().try_into().unwrap();
+        assert_eq!(halt.holds, holds, "{site} is a site, {follow_halts:?}");
+    }
+}
+
 #[test]
 fn hub_keeps_the_halt_of_a_spoke_that_another_one_lifts() {
     let mut bench = Bench::with(Config { spokes: spokes(&["us", "ap"]), ..config("eu", "eu-1") });
+    follow(&mut bench, Follow::Any);
     for (region, is_stop, second) in [("ap", true, 0), ("us", false, 1)] {
         let stop = Stop::Collective { collective: "mcollective".parse().unwrap() };
         let (by, reason) = ("root".to_owned(), "leak".to_owned());

@@ -123,8 +123,12 @@ impl OrdersOfTarget {
     ) -> bool {
         let order = &entry.order;
         if entry.region == *rules.ours {
-            !(must_keep_longer_halt(given, order, unix)
-                && self.is_unexpired_and_not_withdrawn(entry, unix))
+            let is_spared = if given.is_stop {
+                must_keep_longer_halt(given, order, unix)
+            } else {
+                !given.terms.lifts_halts_of(rules.ours, rules.ours)
+            };
+            !(is_spared && self.is_unexpired_and_not_withdrawn(entry, unix))
         } else if given.is_stop {
             // A halt leaves the orders of other regions alone, with one exception: a lift of
             // release 0.2.0 that is dated in the future would end the new halt.
@@ -132,7 +136,7 @@ impl OrdersOfTarget {
         } else {
             // Name only the halts that our operator may lift here. The lift also counts in regions
             // with another policy, and must not end further halts there.
-            given.terms != OrderTerms::OwnOnly
+            given.terms.lifts_halts_of(&entry.region, rules.ours)
                 && rules.is_shared(&given.stop)
                 && self.is_active(entry, rules, unix)
         }

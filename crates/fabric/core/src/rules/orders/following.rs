@@ -21,7 +21,12 @@ impl FollowRules<'_> {
     /// halt counts where its region is followed. A region that supplies an order without a valid
     /// signature may have invented it, so that region must be followed too.
     pub(super) fn follows(self, entry: &OrderEntry) -> bool {
-        let is_followed = |region: &RegionId| self.policy.counts_halts_of(region, self.ours);
+        let ignores_sites =
+            self.policy.follow_halts.leaves_out_sites() && !self.sites.contains(self.ours);
+        let is_followed = |region: &RegionId| {
+            self.policy.counts_halts_of(region, self.ours)
+                && !(ignores_sites && self.sites.contains(region))
+        };
         let counts = match &entry.order.stop {
             _ if entry.region == *self.ours => true,
             Stop::Link { with } => {

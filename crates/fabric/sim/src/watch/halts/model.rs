@@ -85,8 +85,11 @@ impl Observer<'_> {
     }
 
     fn follows(&self, region: &RegionId) -> bool {
+        let ignores_sites =
+            self.policy.follow_halts.leaves_out_sites() && !self.sites.contains(self.region);
         region == self.region
             || (self.policy.follow_halts.includes(region)
+                && !(ignores_sites && self.sites.contains(region))
                 && !self.policy.shut_out.contains(region)
                 && !self.removed.contains(region))
     }

@@ -59,11 +59,17 @@ impl Rules {
         if takes_room && store.is_at_own_order_limit(stop) {
             return Err(OrderError::Full(me.clone()));
         }
+        if let OrderTerms::IssuedBy(issuer) = &given.terms
+            && !given.is_stop
+            && issuer != me
+        {
+            return self.may_lift_halt_of(issuer, stop, view);
+        }
         // Our own halt may hold in another region, even if it does not hold here.
         if given.is_stop || store.has_own_order_for(stop) {
             return Ok(());
         }
-        if given.terms == OrderTerms::OwnOnly {
+        if matches!(given.terms, OrderTerms::OwnOnly | OrderTerms::IssuedBy(_)) {
             return Err(OrderError::NoOwnHalt(stop.clone()));
         }
         if let Some(region) = self.halting_beyond_spoke(stop, view) {
@@ -80,6 +86,24 @@ impl Rules {
                 Err(OrderError::TheirHalt(stop.clone(), region.clone()))
             }
             Some(_) => Ok(()),
+        }
+    }
+
+    /// Checks that another region's halt is in force here, and that our region's lift would end it.
+    fn may_lift_halt_of(
+        &self,
+        issuer: &RegionId,
+        stop: &Stop,
+        view: FabricView<'_>,
+    ) -> Result<(), OrderError> {
+        if self.orders.store().regions_halting(stop).all(|region| region != issuer) {
+            Err(OrderError::NoHaltOf(stop.clone(), issuer.clone()))
+        } else if self.policy().halts == Halts::Separate {
+            Err(OrderError::TheirHalt(stop.clone(), issuer.clone()))
+        } else if view.may_be_site() && !view.is_apart(issuer) {
+            Err(OrderError::AtSpoke(stop.clone(), issuer.clone()))
+        } else {
+            Ok(())
         }
     }
 
@@ -114,7 +138,10 @@ impl Rules {
         }
         let by = cut(format!("{} at {}", given.by, view.me.gateway));
         let mut given = OrderGiven { by, reason: cut(given.reason), ..given };
-        if !given.is_stop && self.halting_beyond_spoke(&given.stop, view).is_some() {
+        if !given.is_stop
+            && given.terms == OrderTerms::Usual
+            && self.halting_beyond_spoke(&given.stop, view).is_some()
+        {
             given.terms = OrderTerms::OwnOnly;
         }
         let unix = self.read_order_clock(view, actions);

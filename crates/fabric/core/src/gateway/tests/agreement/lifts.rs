@@ -1,5 +1,7 @@
 //! Routine halts and lifts beside the emergency halt of `eu`.
 
+use std::collections::BTreeSet;
+
 use super::*;
 use crate::{HaltSettings, OrderError, OrderTerms, ReplacedHalt, policy::Halts};
 
@@ -120,4 +122,30 @@ fn preview_names_the_halt_that_returns_when_its_lift_no_longer_counts() {
         assert_eq!(halt.region.as_str(), "eu");
         assert_eq!(halt.lifted_by.unwrap().id.region.as_str(), "ap");
     }
+}
+
+#[test]
+fn lift_for_one_region_leaves_the_halts_of_all_others() {
+    let mut net = incident();
+    net.handle("us", halt("alice"));
+    net.handle("ap", halt("alice"));
+    let for_eu = || OrderTerms::IssuedBy("eu".parse().unwrap());
+
+    give(&mut net, "us", None, for_eu());
+
+    for at in ["eu", "us", "ap"] {
+        assert_eq!(BTreeSet::from_iter(halting(&net, at)), ["ap", "us"].map(String::from).into());
+    }
+    let again = net.gateways["us"].may_order(&given(None, for_eu()));
+    assert!(matches!(again, Err(OrderError::NoHaltOf(..))), "{again:?}");
+    give(&mut net, "us", None, OrderTerms::OwnOnly);
+    assert_eq!(halting(&net, "eu"), ["ap"]);
+}
+
+#[test]
+fn lift_for_one_region_is_refused_if_halts_are_separate() {
+    let mut net = incident();
+    apply(&mut net, "us", Policy { follow_halts: Follow::Any, ..separate() });
+    let lift = given(None, OrderTerms::IssuedBy("eu".parse().unwrap()));
+    assert!(matches!(net.gateways["us"].may_order(&lift), Err(OrderError::TheirHalt(..))));
 }
