@@ -58,17 +58,9 @@ pub(crate) async fn empty_policy(bench: &mut Bench) {
         let policy = config.entry("policy").or_insert_with(|| toml::Table::new().into());
         policy.as_table_mut().unwrap().insert("file".to_owned(), file.clone().into());
     });
-    bench.start_again("us-2");
-    bench.names("the policy file is empty", &["POLI-030", "us-2", "was empty"]).await;
-
-    let admin = bench.fabric.lab.gateway("us-2").unwrap().admin();
-    let applied = run(&["policy", "apply", &file, "--admin", &admin]).await;
-    assert_eq!(applied.status.code(), Some(64), "{applied:?}");
-    fs::write(&file, "[default]\n").unwrap();
-    assert!(run(&["gateway", "reload", "--admin", &admin]).await.status.success());
-    let status = run(&["status", "--admin", &admin]).await;
-    let shown = String::from_utf8_lossy(&status.stdout);
-    assert!(shown.contains("us-2") && !shown.contains("was empty"), "{status:?}");
+    let output =
+        run(&["gateway", "run", "--config", &bench.config("us-2").display().to_string()]).await;
+    assert_eq!(output.status.code(), Some(64), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("empty.toml: is empty"), "{output:?}");
     original.restore();
-    bench.start_again("us-2");
 }

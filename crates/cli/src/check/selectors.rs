@@ -28,8 +28,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "POLI-030",
         title: "No policy comes from an empty file",
-        meaning: "A gateway started with an empty policy file, perhaps because of a failed \
-                  template or a full disk. None of its previous rules are in force.",
+        meaning: "A gateway of 0.11.0 or earlier started with an empty policy file, perhaps because \
+                  of a failed template or a full disk. None of its previous rules are in force.",
         next: Advice::run_and(
             "antiphon policy apply",
             " ",

@@ -195,8 +195,6 @@ pub struct PolicySource {
     pub file: Option<PathBuf>,
     /// The policy as it was when the file was first read.
     pub policy: Policy,
-    /// True if the file was empty then.
-    pub is_empty: bool,
     /// The CAs and keys that prove callers; `None`: no rule may name callers.
     pub callers: Option<Arc<Callers>>,
     /// A warning for each pattern in the file that no request can match. Earlier releases accepted

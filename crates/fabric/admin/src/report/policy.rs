@@ -35,7 +35,7 @@ pub struct PolicyFacts {
     pub source: String,
     /// The operator or signal that put it in force; empty: it was in force at the start.
     pub by: String,
-    /// True if the policy in force comes from an empty file.
+    /// True if the policy in force comes from an empty file. Since 0.12.0, no gateway starts with one.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_empty: bool,
     /// The latest policy that could not be read, if the one in force is older.

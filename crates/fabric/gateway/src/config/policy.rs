@@ -36,10 +36,9 @@ pub fn policy_text(file: &Path, text: &str) -> Result<Policy, Problems> {
 /// earlier releases accepted them.
 pub fn check_policy(path: &Path, old: Option<&Path>) -> Result<Vec<Problem>, Problems> {
     let read = |path: &Path| read_policy(path, &read_text(path)?, &CallerIds::Any, Teams::One);
-    let new = read(path)?;
-    if new.is_empty {
-        return Err(Problems::single(path, EMPTY));
-    }
+    let text = read_text(path)?;
+    require_policy(path, &text)?;
+    let new = read_policy(path, &text, &CallerIds::Any, Teams::One)?;
     if old.is_some_and(|old| !old.exists()) {
         return Ok(new.unmatched);
     }
@@ -60,8 +59,6 @@ pub struct ReadPolicy {
     pub policy: Policy,
     /// A warning for each of these patterns.
     pub unmatched: Vec<Problem>,
-    /// True if its text is empty.
-    pub is_empty: bool,
 }
 
 impl ReadPolicy {
@@ -85,7 +82,7 @@ fn read_policy(
     let policy = read(&file.root(), ids, teams);
     let Findings { problems, warnings } = file.findings();
     if problems.is_empty() {
-        return Ok(ReadPolicy { policy, unmatched: warnings, is_empty: text.trim().is_empty() });
+        return Ok(ReadPolicy { policy, unmatched: warnings });
     }
     let mut all = [problems, warnings, file.escapes()].concat();
     all.sort_by_key(|problem| problem.line);
@@ -100,24 +97,21 @@ pub(super) fn source(table: &Table<'_>, teams: Teams, files: &Files) -> PolicySo
         teams,
         file,
         policy: teams.default_policy(),
-        is_empty: false,
         callers: callers.map(Arc::new),
         unmatched: Vec::new(),
     };
     let read = |file: &Path| -> Result<_, Problems> {
-        let ids = caller_ids(source.callers.as_deref());
-        let read = read_policy(file, &read_text(file)?, &ids, teams)?;
+        let text = read_text(file)?;
+        require_policy(file, &text)?;
+        let read = read_policy(file, &text, &caller_ids(source.callers.as_deref()), teams)?;
         Ok(ReadPolicy { policy: check(file, read.policy, table.has("callers"))?, ..read })
     };
     match source.file.as_deref().map(read) {
         None => source,
-        Some(Ok(ReadPolicy { policy, unmatched, is_empty })) => {
+        Some(Ok(ReadPolicy { policy, unmatched })) => {
             // Earlier releases accepted such a policy, and an upgrade must not stop the gateway.
             table.adopt(Findings { warnings: unmatched.clone(), problems: Vec::new() });
-            if is_empty {
-                table.warn("file", EMPTY);
-            }
-            PolicySource { policy, is_empty, unmatched, ..source }
+            PolicySource { policy, unmatched, ..source }
         }
         Some(Err(Problems(problems))) => {
             table.adopt(Findings { problems, warnings: Vec::new() });
@@ -140,16 +134,13 @@ impl PolicySource {
     /// because it may be a file that is just being written, and an empty policy would allow
     /// everything.
     pub fn read(&self, file: &Path) -> Result<ReadPolicy, Problems> {
-        let text = read_text(file)?;
-        require_policy(file, &text)?;
-        self.read_text(file, &text)
+        self.read_text(file, &read_text(file)?)
     }
 
     /// Reads the text of a policy like [`PolicySource::read`]. Problems are reported with `file` as
     /// its name.
-    ///
-    /// Returns the same problems as [`PolicySource::read`], but accepts an empty text.
     pub fn read_text(&self, file: &Path, text: &str) -> Result<ReadPolicy, Problems> {
+        require_policy(file, text)?;
         let ids = caller_ids(self.callers.as_deref());
         let read = read_policy(file, text, &ids, self.teams)?.with_known(&self.unmatched)?;
         Ok(ReadPolicy { policy: check(file, read.policy, self.callers.is_some())?, ..read })

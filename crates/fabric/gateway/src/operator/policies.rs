@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use crate::{
-    config::{PolicySource, Problems, ReadPolicy, require_policy},
+    config::{PolicySource, Problems, ReadPolicy},
     credentials::callers::Callers,
     shell::{PolicyOrder, ShellGone, ShellHandle},
 };
@@ -77,7 +77,7 @@ impl Policies {
         // The text has arrived already, so only the files that prove callers can hang.
         let read = off_loop(PathBuf::from("policy.callers"), move || {
             let file = Path::new(&name);
-            let policy = require_policy(file, &text).and_then(|()| files.read_text(file, &text));
+            let policy = files.read_text(file, &text);
             with_problem_texts(policy).and_then(|policy| with_callers(&files, policy))
         });
         self.order(read.await, source, purpose, by).await

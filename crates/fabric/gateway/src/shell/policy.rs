@@ -29,13 +29,8 @@ impl Shell {
         let source = &self.config.policy;
         let file = self.policy_file();
         let unmatched = texts(&source.unmatched);
-        self.state.policy = PolicyFacts {
-            source: file.clone(),
-            file,
-            is_empty: source.is_empty,
-            unmatched,
-            ..PolicyFacts::default()
-        };
+        self.state.policy =
+            PolicyFacts { source: file.clone(), file, unmatched, ..PolicyFacts::default() };
         if source.file.is_some() || source.teams == Teams::Separate {
             let policy = Box::new(source.policy.clone());
             self.drive(Event::PolicyApplied { policy });
@@ -51,7 +46,7 @@ impl Shell {
     pub(crate) fn on_policy_order(&mut self, order: PolicyOrder) -> PolicyTrial {
         let PolicyOrder { read, source, purpose, by } = order;
         let now = self.clock.now();
-        let (ReadPolicy { policy, unmatched, is_empty }, callers) = match read {
+        let (ReadPolicy { policy, unmatched }, callers) = match read {
             Ok(read) => read,
             Err(problems) => {
                 if purpose == Purpose::Apply {
@@ -82,7 +77,7 @@ impl Shell {
             self.state.files.policy_changed &= source != file && !is_on_disk;
             let unmatched = texts(&unmatched);
             self.state.policy =
-                PolicyFacts { file, source, by, is_empty, unmatched, refused: None };
+                PolicyFacts { file, source, by, unmatched, ..PolicyFacts::default() };
             self.drive(Event::PolicyApplied { policy: Box::new(policy) });
         }
         trial

@@ -139,3 +139,11 @@ async fn reload_refuses_each_file_that_exceeds_its_limit() {
         assert!(!outcome.accepted && outcome.problems.iter().any(names_limit), "{outcome:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn gateway_does_not_start_with_an_emptied_policy_file() {
+    let fabric = Fabric::from_file().await;
+    fabric.write("policy.toml", " \n");
+    let problems = config::check(&fabric.write("gateway.toml", FILE)).unwrap_err().to_string();
+    assert!(problems.contains("policy.toml: is empty"), "{problems}");
+}

@@ -100,7 +100,7 @@ fn check(
 
 /// Returns the policy of a new configuration, or `None` if the one in force stays.
 ///
-/// The start of a gateway tolerates an empty file and names that no request can match. A reload
+/// The start of a gateway tolerates names that no request can match. A reload
 /// refuses them, as `antiphon policy apply` does, unless that policy is in force already.
 fn read_policy(
     current: &Config,
@@ -109,8 +109,7 @@ fn read_policy(
 ) -> Result<Option<ReadPolicy>, Problems> {
     let source = &mut new.policy;
     let unmatched = std::mem::replace(&mut source.unmatched, current.policy.unmatched.clone());
-    let tolerated =
-        ReadPolicy { policy: source.policy.clone(), unmatched, is_empty: source.is_empty };
+    let tolerated = ReadPolicy { policy: source.policy.clone(), unmatched };
     match &source.file {
         Some(file) if tolerated.policy != *in_force => source.read(file).map(Some),
         // Without any file, an operator may have applied a policy that nothing would replace.
