@@ -30,7 +30,7 @@ DERIVED: dict[str, dict[str, object]] = {
         "transit.allow": True,
         "broker.servers": ["nats://broker-broker-ss:4222"],
         "broker.monitors": [f"http://broker-broker-{number}.broker-broker-ss:8080" for number in range(3)],
-        "nodes.may_lose": "25%",
+        "nodes": None,
         "certificate.dnsNames": EU,
         "certificate.commonName": EU[0],
         "certificate.uris": None,
@@ -38,7 +38,6 @@ DERIVED: dict[str, dict[str, object]] = {
         "certificate.privateKey.size": 2048,
     },
     "mayLose: 100%": {"nodes.may_lose": "100%"},
-    "mayLose: null": {"nodes": None},
     "separateTeams: true": {"transit.allow": False},
     "config: {separate_teams: true}": {"transit.allow": False},
     "config: {transit: {allow: false}}": {"transit.allow": False},
@@ -216,7 +215,7 @@ def policy_warning_problems() -> Iterator[str]:
 
 def share_problems() -> Iterator[str]:
     for option, expected in (
-        ("--set=mayLose=", "set mayLose: 25%"),
+        ("--set=mayLose=", "more than 25%"),
         ("--set=mayLose=100%", "any number of nodes"),
         ("--set=config.nodes.may_lose=40%", "more than 40%"),
     ):

@@ -227,13 +227,13 @@ fn loss_shares(evidence: &Evidence) -> Outcome {
     for (region, reports) in evidence.by_region() {
         let mut values = BTreeMap::new();
         for report in reports {
-            values.entry(report.daemon.settings.may_lose_percent).or_insert(&report.core.gateway);
+            let default = antiphon_core::Release::default_may_lose_percent(&report.daemon.version);
+            let share = report.daemon.settings.may_lose_percent.unwrap_or(default);
+            values.entry(share).or_insert(&report.core.gateway);
         }
         if values.len() > 1 {
-            let values = human::list(values.into_iter().map(|(share, gateway)| match share {
-                Some(share) => format!("{share}% at {gateway}"),
-                None => format!("not set at {gateway}"),
-            }));
+            let values =
+                human::list(values.iter().map(|(share, gateway)| format!("{share}% at {gateway}")));
             let text = format!("the share of nodes that region {region} may lose is {values}");
             let cure = evidence.cure_in(region.as_str(), Cure::MayLose);
             findings.push(Finding::advice(text).next_if_known(cure));

@@ -1,21 +1,18 @@
 //! The share of its nodes that the region may suddenly lose, in per cent.
 
+use antiphon_core::MAY_LOSE_PERCENT_DEFAULT;
 use antiphon_gateway::config;
 use toml_edit::{DocumentMut, value};
 
 use super::document::{get, set_in, table_mut};
 
-/// The share that the first installation of a region writes.
-pub(super) const OF_NEW_REGION: u8 = 25;
-/// The share that applies while the key is not set.
-const UNSET: u8 = 90;
 /// The share with which no fall is a loss.
 pub(super) const ALL: u8 = 100;
 
 /// Returns the share that applies with this configuration.
 pub(super) fn in_force(document: &DocumentMut) -> u8 {
     let text = get(document, &["nodes", "may_lose"]).and_then(|item| item.as_str());
-    text.and_then(|text| config::percent(text).ok()).unwrap_or(UNSET)
+    text.and_then(|text| config::percent(text).ok()).unwrap_or(MAY_LOSE_PERCENT_DEFAULT)
 }
 
 /// Sets or removes the key.
@@ -34,6 +31,6 @@ pub(super) fn set(document: &mut DocumentMut, percent: Option<u8>) {
 /// Returns the region's share, from those of the siblings. The default counts last, because a
 /// sibling that is being installed at the same time still has it.
 pub(super) fn of_region(mut siblings: impl Iterator<Item = Option<u8>>) -> Option<u8> {
-    let default = Some(OF_NEW_REGION);
+    let default = Some(MAY_LOSE_PERCENT_DEFAULT);
     siblings.find(|percent| *percent != default).unwrap_or(default)
 }

@@ -9,7 +9,7 @@ mod peering_text;
 pub(super) mod text;
 mod trust;
 
-use antiphon_core::Endpoint;
+use antiphon_core::{Endpoint, MAY_LOSE_PERCENT_DEFAULT};
 use antiphon_gateway::config::{self, Config};
 use toml_edit::{DocumentMut, Item, value};
 
@@ -150,7 +150,7 @@ impl<'a> Plan<'a> {
     /// none, because it may lose all.
     fn may_lose(&self, args: &Args) -> Option<u8> {
         let is_default = self.run == Run::First && args.hub.is_empty();
-        args.may_lose.or(is_default.then_some(may_lose::OF_NEW_REGION))
+        args.may_lose.or(is_default.then_some(MAY_LOSE_PERCENT_DEFAULT))
     }
 
     /// Returns true if the gateway uses a signed list of regions.

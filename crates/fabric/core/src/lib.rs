@@ -39,8 +39,8 @@ pub use model::audit::{
 pub use model::bucket::{BUCKETS_AGENT, BUCKETS_MAX, BucketMessage, BucketSource, CopiedBuckets};
 pub use model::comparison::{ComparisonMessage, Disagreement, OFFERED_MAX, WANTED_MAX};
 pub use model::config::{
-    Config, Contact, HintsConfig, Limits, Periods, REPLY_TEMPLATE_DEFAULT, Reach, ServicePolicy,
-    VOUCH_RATE_DEFAULT,
+    Config, Contact, HintsConfig, Limits, MAY_LOSE_PERCENT_DEFAULT, Periods,
+    REPLY_TEMPLATE_DEFAULT, Reach, ServicePolicy, VOUCH_RATE_DEFAULT,
 };
 pub use model::control::{
     Accept, Ack, ArrivedRequest, Control, Open, Outcome, Pace, Receipt, Receipts, Relayed,

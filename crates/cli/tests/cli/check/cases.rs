@@ -546,7 +546,7 @@ fn broker() -> Vec<(&'static str, Break)> {
             let loss = antiphon_core::NodeLoss { is_unannounced: true, nodes: 200, since: NOW };
             first(evidence).core.regions[0].troubles.node_loss = Some(loss);
         }),
-        ("BROK-043", |evidence| first(evidence).daemon.settings.may_lose_percent = Some(25)),
+        ("BROK-043", |evidence| first(evidence).daemon.settings.may_lose_percent = Some(50)),
         ("BROK-044", |evidence| {
             first(evidence).daemon.settings.known_for = Some(Duration::from_secs(7 * 86_400));
         }),

@@ -25,6 +25,9 @@ use crate::model::{
 /// The default of [`Config::reply_template`].
 pub const REPLY_TEMPLATE_DEFAULT: &str = "choria.federation.{region}.collective";
 
+/// The share of its nodes that a region may suddenly lose if it declares none, in per cent.
+pub const MAY_LOSE_PERCENT_DEFAULT: u8 = 25;
+
 /// The configuration of the state machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Config {

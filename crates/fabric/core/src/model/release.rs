@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::model::config::MAY_LOSE_PERCENT_DEFAULT;
+
 /// The release that a simulated gateway advertises. Only its version string differs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Release {
@@ -27,6 +29,13 @@ impl Release {
     #[must_use]
     pub fn reports_each_halt(version: &str) -> bool {
         !is_before(4, version)
+    }
+
+    /// Returns the share of its nodes that a region may lose if a gateway with this version declares
+    /// none, in per cent.
+    #[must_use]
+    pub fn default_may_lose_percent(version: &str) -> u8 {
+        if is_before(12, version) { 90 } else { MAY_LOSE_PERCENT_DEFAULT }
     }
 
     /// Returns the version that a gateway of this release advertises.

@@ -55,10 +55,10 @@ fn restarted(before: &Bench) -> Bench {
 #[test]
 fn loss_is_an_unannounced_fall_beyond_the_share() {
     for (share, before, connected, vanished, expected) in [
-        (None, 100, 9, 91, true),
-        (None, 100, 10, 90, false),
-        (None, 5, 0, 5, true),
-        (None, 4, 0, 4, false),
+        (None, 100, 74, 26, true),
+        (None, 100, 75, 25, false),
+        (Some(90), 100, 9, 91, true),
+        (Some(90), 100, 10, 90, false),
         (None, 100, 0, 91, true),
         (None, 100, 0, 0, false),
         (Some(25), 100, 74, 26, true),
@@ -104,6 +104,7 @@ fn last_nodes_of_an_orderly_stop_make_no_loss() {
 fn loss_may_span_several_readings_but_not_an_hour() {
     for (seconds, expected) in [(160, true), (1200, false)] {
         let mut bench = settled();
+        declare(&mut bench, Some(90));
         for nodes in [60, 20, 4] {
             bench.wait(seconds);
             list(&mut bench, summary(nodes, 100 - nodes));
@@ -114,7 +115,7 @@ fn loss_may_span_several_readings_but_not_an_hour() {
 
 #[test]
 fn loss_ends_when_the_fall_is_within_the_share_and_at_most_half() {
-    for (share, enough) in [(None, 50), (Some(80), 50), (Some(25), 75)] {
+    for (share, enough) in [(None, 75), (Some(80), 50), (Some(25), 75)] {
         let mut bench = cut_off();
         declare(&mut bench, share);
         for nodes in [enough - 1, enough] {
@@ -221,7 +222,7 @@ fn loss_of_a_sibling_is_held_until_it_has_ended_here() {
     let mut bench = beside_sibling();
     let found = Some(NodeLoss { is_unannounced: true, nodes: 100, since: bench.now().unix });
 
-    for (nodes, expected) in [(0, found), (50, None), (49, None)] {
+    for (nodes, expected) in [(0, found), (75, None), (74, None)] {
         list(&mut bench, summary(nodes, 100 - nodes));
         hear_sibling(&mut bench, found);
         hear_sibling(&mut bench, None);

@@ -5,12 +5,10 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use crate::{NodeLoss, Now, StoredCensus};
+use crate::{MAY_LOSE_PERCENT_DEFAULT, NodeLoss, Now, StoredCensus};
 
-/// The tolerance of a region that declares none.
-const UNDECLARED: Tolerance = Tolerance { percent: 90, lost_min: 5 };
-/// The least number of nodes that make a loss in a region that declares its share.
-const DECLARED_LOST_MIN: u64 = 3;
+/// The least number of nodes that make a loss.
+const LOST_MIN: u64 = 3;
 /// The largest share of the nodes that may still be absent when a loss ends.
 const ENDING_PERCENT_MAX: u8 = 50;
 /// Time within which a loss counts as sudden. A broker drops dead connections one by one, over
@@ -49,14 +47,13 @@ pub(super) struct Count {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tolerance {
     percent: u8,
-    lost_min: u64,
 }
 
 impl Tolerance {
     /// Returns the tolerance for [`crate::Config::may_lose_percent`], or `None` if no fall is a loss.
     pub(super) fn declared(percent: Option<u8>) -> Option<Self> {
-        let Some(percent) = percent else { return Some(UNDECLARED) };
-        (percent < 100).then_some(Self { percent, lost_min: DECLARED_LOST_MIN })
+        let percent = percent.unwrap_or(MAY_LOSE_PERCENT_DEFAULT);
+        if percent < 100 { Some(Self { percent }) } else { None }
     }
 }
 
@@ -96,8 +93,7 @@ impl Census {
         // Against a later count, the last few nodes of an orderly stop could look like a loss.
         let (peak, _) = *self.earlier.front()?;
         let fall = self.current?.fall_from(peak);
-        let is_loss =
-            fall >= tolerance.lost_min && exceeds(fall, tolerance.percent, peak.connected);
+        let is_loss = fall >= LOST_MIN && exceeds(fall, tolerance.percent, peak.connected);
         is_loss.then_some(peak.connected)
     }
 
@@ -158,7 +154,7 @@ impl Census {
 
     /// Returns what a restart must not lose, if there is anything.
     pub(super) fn stored(&self) -> Option<StoredCensus> {
-        let count = self.current.filter(|count| count.connected >= DECLARED_LOST_MIN);
+        let count = self.current.filter(|count| count.connected >= LOST_MIN);
         let Count { connected: nodes, vanished, stopped } = count.unwrap_or_default();
         let stored =
             StoredCensus { nodes, vanished, stopped, loss: self.loss(), ended: self.ended };
