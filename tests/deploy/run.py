@@ -171,17 +171,29 @@ def region_list_problems(authority: pod.Authority) -> Iterator[str]:
         (folder / "list").write_text(region("init", "eu.request", "--key", "operator.key"))
         values = HERE / "values/existing-secret.yaml"
         options = ["--set-json", f"regionList.signers={signers}", "--set-file", f"regionList.content={folder}/list"]
-        options += ["--set", "config.regions.unlisted=refuse"]
         before = chart.render(values, *options)
         yield from config_problems(before, authority)
-        if "\n[regions]\n" not in chart.of_kind(before, "ConfigMap")["antiphon"]["data"]["antiphon-0.toml"]:
-            yield "the configuration has no section [regions]"
+        for more, refuses in (
+            ([], True),
+            (["--set=config.regions.unlisted=allow"], False),
+            (["--set=identity.names.us={us.example.net}"], False),
+        ):
+            files = chart.of_kind(chart.render(values, *options, *more), "ConfigMap")["antiphon"]["data"]
+            if ('\nunlisted = "refuse"' in files["antiphon-0.toml"]) != refuses:
+                yield f"with {more}, unlisted regions are {'admitted' if refuses else 'refused'}"
         region("update", "eu", "--gateway", "eu-1=b.example.net", "--list", "list", "--key", "operator.key")
         after = chart.render(values, *options)
         if chart.of_kind(after, "ConfigMap")["antiphon-regions"]["data"]["list"] != (folder / "list").read_text():
             yield "the list in the ConfigMap differs from the file"
         if chart.gateways(before) != chart.gateways(after):
             yield "a new list changes the pods"
+
+
+def policy_problems():
+    values = HERE / "values/existing-secret.yaml"
+    before, after = (chart.render(values, f"--set=policy={text}") for text in ("# one", "# two"))
+    if chart.gateways(before) == chart.gateways(after):
+        yield "the pods stay the same"
 
 
 def package_problems():
@@ -205,6 +217,7 @@ def main():
     for what, problems in dependency.TESTS.items():
         check(what, problems())
     check("stopping a gateway restarts no other", stopped_problems())
+    check("a new policy restarts the gateways", policy_problems())
     check("persistence gives each pod a claim", persistence.claim_problems())
     check("the notes warn of an audit log that would not last", persistence.warning_problems())
     check("the notes name what a lone gateway loses at a restart", persistence.loss_problems())

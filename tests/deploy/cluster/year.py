@@ -119,16 +119,14 @@ class Year:
             raise Failed("the remaining gateway was replaced")
 
     def change_policy(self):
-        before = uids(self.eu)
         policy = self.eu.values.with_name("policy.toml")
         policy.write_text('[[export]]\nname = "shell-stays-here"\nagents = ["shell"]\neffect = "deny"\n')
         self.eu.upgrade("--set-file", f"policy={policy}")
+        self.eu.settle("antiphon")
         for gateway in range(2):
-            ask = functools.partial(self.eu.antiphon, gateway, "policy")
-            until("the policy arrives", lambda ask=ask: ask("apply") and "shell-stays-here" in ask("show").stdout)
-        if before != uids(self.eu):
-            raise Failed("pods were replaced")
-        return "no restart"
+            if "shell-stays-here" not in self.eu.antiphon(gateway, "policy", "show").stdout:
+                raise Failed(f"gateway {gateway} has the old policy")
+        return "in force in all pods"
 
     def drain_node(self):
         """Drains the only node. The evicted pods cannot start again before the node is open, and

@@ -69,6 +69,10 @@
 {{- fail "regionList needs both signers and content, because new pods have no stored list" -}}
 {{- end -}}
 {{- $_ := set $config "regions" (dict "signers" $values.regionList.signers "list" "../regions/list") -}}
+{{- /* Regions that the values name are meant to be trusted beside those of the list. */ -}}
+{{- if not (or $values.peers $values.identity.names (dig "identity" "names" dict $values.config)) -}}
+{{- $_ := set $config.regions "unlisted" "refuse" -}}
+{{- end -}}
 {{- end -}}
 {{- if $values.policy -}}
 {{- $_ := set $config "policy" (dict "file" "../policy/policy.toml") -}}

@@ -14,7 +14,6 @@ data:
   {{- end }}
 {{- if .Values.policy }}
 ---
-# A change of this ConfigMap restarts nothing: `antiphon policy apply` in each pod reads it again.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -32,6 +32,9 @@ spec:
         {{- range $ordinal := until (int .Values.replicas) }}
         checksum/config-{{ $ordinal }}: {{ include "antiphon.config" (dict "root" $ "ordinal" $ordinal) | sha256sum | quote }}
         {{- end }}
+        {{- with .Values.policy }}
+        checksum/policy: {{ sha256sum . | quote }}
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
