@@ -9,7 +9,7 @@ class antiphon::absent {
   }
 
   $files = [
-    'gateway.toml', 'install.toml', 'sources.toml', 'puppet',
+    'gateway.toml', 'install.toml', 'sources.toml', 'standby.toml', 'puppet',
     'gateway.pem', 'gateway-key.pem', 'vouch.pem', 'vouch-key.pem', 'vouch-key.pending.pem',
     'own.pem', 'own-key.pem', 'own-key.pending.pem',
   ]

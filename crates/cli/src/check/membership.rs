@@ -132,6 +132,7 @@ fn joined(evidence: &Evidence) -> Outcome {
     let findings = idle.map(|(report, _)| {
         Finding::problem(format!("{} takes no messages from its broker", report.core.gateway))
     });
+    let findings = findings.chain(evidence.findings(|fault| matches!(fault, Fault::Standby(_))));
     Outcome::of(findings, evidence.gateways_asked())
 }
 

@@ -3,6 +3,8 @@
 pub(super) mod enrol;
 mod inherit;
 mod service;
+mod siblings;
+mod standby;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -57,6 +59,8 @@ pub(crate) struct Running {
     pub(crate) links: Vec<Link>,
     /// The reports of the other gateways that have answered, by host. Empty without `--peer`.
     pub(crate) others: BTreeMap<String, Report>,
+    /// The steps that let the gateway take messages, if it stays out.
+    pub(crate) standby_steps: Option<String>,
 }
 
 /// A gateway's answer to a reload of valid files. If it has not accepted them, it is restarted, so the
@@ -85,6 +89,8 @@ pub(crate) fn write(plan: &Plan<'_>) -> Result<Written, Failure> {
         folder.remove(request.pending_certificate())?;
         folder.remove(request.pending_key())?;
     }
+    // Before the configuration, with which a gateway could start.
+    standby::begin(plan)?;
     write_config(plan, &text)?;
     let config = config::check(&folder.file(folder::CONFIG)).map_err(Failure::usage)?;
     inherit::note_defaults(plan, &config)?;
@@ -133,7 +139,7 @@ pub(crate) async fn start(
     let mut gateway = match service::connect(config).await {
         Ok(gateway) => gateway,
         // Only with --peer does the exit code promise anything about links.
-        Err(error) if plan.peering.is_none() => {
+        Err(error) if plan.peering.is_none() && config.standby.is_none() => {
             notes.warn(error);
             return Ok(None);
         }
@@ -145,13 +151,19 @@ pub(crate) async fn start(
         None => Vec::new(),
     };
     Box::pin(settle(&mut gateway, &links)).await?;
-    Box::pin(inherit::follow_siblings(plan, config, &mut gateway, notes)).await?;
+    let mut steps = None;
+    if config.standby.is_some() || inherit::is_pending(plan) {
+        let siblings = Box::pin(siblings::ask(plan, config, &mut gateway)).await?;
+        Box::pin(inherit::follow_siblings(plan, config, &siblings, &mut gateway, notes)).await?;
+        steps = Box::pin(standby::review(plan, config, &siblings, &mut gateway)).await?;
+        Box::pin(settle(&mut gateway, &links)).await?;
+    }
     let report = gateway.report().await?;
     let others = match plan.peering.as_ref().filter(|_| !plan.has_list()) {
         Some(peering) => Box::pin(ask_others(peering, &report, &gateway)).await,
         None => BTreeMap::new(),
     };
-    Ok(Some(Running { report, reload, links, others }))
+    Ok(Some(Running { report, reload, links, others, standby_steps: steps }))
 }
 
 /// Returns the reports of the siblings and peers that answer. They only improve the advice, so a
@@ -237,6 +249,7 @@ async fn settle(gateway: &mut AdminConnection, links: &[Link]) -> Result<(), Fai
             || (!is_alone
                 && (matches!(fault, Fault::NotCompared | Fault::NotActive(_))
                     || (fault.severity() == Severity::Problem
+                        && !matches!(fault, Fault::Standby(_))
                         && links::awaited_region(fault, links).is_none())))
     };
     let start = Instant::now();

@@ -63,7 +63,8 @@ pub(super) fn difference_lines(plan: &Plan<'_>, written: &Written) -> Vec<String
     lines
 }
 
-/// Prints the result of a run. Only the links with the hosts of `--peer` decide the exit code.
+/// Prints the result of a run. The exit code depends only on whether the gateway takes messages,
+/// and on its links with the hosts of `--peer`.
 pub(super) fn show_result(
     plan: &Plan<'_>,
     config: &Config,
@@ -71,6 +72,9 @@ pub(super) fn show_result(
     notes: Notes,
 ) -> Exit {
     message(result(plan, config, running, notes));
+    if config.standby.is_some() {
+        return Exit::Problem;
+    }
     let mut causes = running.iter().flat_map(|running| &running.links).filter_map(Link::failure);
     if causes.all(|cause| cause == DialCause::NotListening) { Exit::Good } else { Exit::Problem }
 }
@@ -107,6 +111,7 @@ pub(super) fn result(
             unadmitted::notes(peering, running).iter().map(|note| clean_line(note).into_owned()),
         );
     }
+    next.extend(running.and_then(|running| running.standby_steps.clone()));
     if plan.run != Run::Later || !next.is_empty() || !difference::changes(plan).is_empty() {
         next.push(last_step(running));
     }
@@ -206,7 +211,10 @@ fn advice_and_warnings(
 pub(super) fn problems(Running { report, links, .. }: &Running) -> Vec<String> {
     let describe = |fault: &Fault<'_>| {
         let finding = Finding::at(fault, &report.daemon.settings);
-        (finding.severity == Severity::Problem && awaited_region(fault, links).is_none())
+        // The steps explain a standby.
+        let is_explained =
+            matches!(fault, Fault::Standby(_)) || awaited_region(fault, links).is_some();
+        (finding.severity == Severity::Problem && !is_explained)
             .then(|| format!("{}: {} (problem)", report.core.gateway, clean_line(&finding.text)))
     };
     report.faults().iter().filter_map(describe).collect()

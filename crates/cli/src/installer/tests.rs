@@ -10,6 +10,7 @@ mod renames;
 mod screen;
 mod sequences;
 mod signing_keys;
+mod standby;
 mod teams;
 mod trust;
 mod without_peer;

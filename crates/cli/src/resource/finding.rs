@@ -7,8 +7,8 @@ mod host;
 pub(crate) mod naming;
 
 use antiphon_admin::{
-    Fault, LineFault, ListFault, OUTDATED, Report, Settings, Severity, UnappliedConfig, Use,
-    regions::Exclusion,
+    Fault, LineFault, ListFault, OUTDATED, Report, Settings, Severity, Standby, UnappliedConfig,
+    Use, regions::Exclusion,
 };
 use antiphon_core::Alarm;
 use schemars::JsonSchema;
@@ -107,6 +107,13 @@ fn describe(fault: &Fault<'_>, settings: &Settings) -> String {
             format!("no connection to the broker for {}{}", span(lasted), because(&reason))
         }
         Fault::NotJoined => "takes no messages from its broker".to_owned(),
+        Fault::Standby(reason) => {
+            let why = match reason {
+                Standby::LacksPolicy => "it lacks its region's policy",
+                Standby::Unasked | Standby::Unanswered => "its region may have a policy",
+            };
+            format!("takes no messages, because {why}: run antiphon config new --install there")
+        }
         Fault::NotActive(state) => format!("the gateway is {}", state.label()),
         Fault::CertificateExpires { of, left, .. } => {
             let purpose =

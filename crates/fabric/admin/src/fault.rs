@@ -17,7 +17,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::{find::usable_gateways, line::LineFault};
-use crate::{BucketStatus, CaInUse, ListFault, SlowLookUp, StalledFile, UnappliedConfig, Use};
+use crate::{
+    BucketStatus, CaInUse, ListFault, SlowLookUp, StalledFile, Standby, UnappliedConfig, Use,
+};
 
 /// The advice that follows the name of a gateway that is refused for its release.
 pub const OUTDATED: &str = "runs 0.6.0 or earlier: upgrade it to 0.10.0 first";
@@ -29,6 +31,8 @@ pub enum Fault<'a> {
     BrokerDown { lasted: Duration, reason: Option<&'a str> },
     /// The gateway is active and connected to its broker, but is not in the queue groups.
     NotJoined,
+    /// The gateway is new, and takes no messages until it is known to need no policy.
+    Standby(Standby),
     /// The gateway is starting or leaving.
     NotActive(GatewayState),
     /// A certificate of the gateway expires soon, or has expired.
@@ -179,6 +183,7 @@ impl Fault<'_> {
             }
             Self::BrokerDown { .. }
             | Self::NotJoined
+            | Self::Standby(_)
             | Self::NotActive(_)
             | Self::CertificateExpires { .. }
             | Self::CaExpires { .. }
@@ -232,6 +237,7 @@ impl Fault<'_> {
             Self::NodesLost(_, loss) if !loss.is_unannounced => Severity::Warning,
             Self::BrokerDown { .. }
             | Self::NotJoined
+            | Self::Standby(_)
             | Self::Outdated(_)
             | Self::NoRoute(_)
             | Self::DeadConnection(_)

@@ -20,6 +20,7 @@ mod resolve;
 mod selectors;
 mod setup;
 mod spoke_case;
+mod standby;
 mod vault;
 mod vouch;
 
@@ -45,6 +46,7 @@ pub use core_keys::{known_for, percent};
 pub use policy::{ReadPolicy, check_policy, policy, policy_for, policy_text, require_policy};
 pub use reloadable::changes;
 pub use selectors::{CallerIds, complete_caller, unmatched_caller};
+pub use standby::StandbyFile;
 
 use crate::{
     credentials::{callers::Callers, tls_files::TlsFiles, vouch::Vouching},
@@ -79,6 +81,8 @@ pub struct Config {
     pub setup: Setup,
     /// The hosts and regions that the installer has removed from the file.
     pub removed: Vec<String>,
+    /// The installer's note that the gateway must take no messages yet; `None`: it may.
+    pub standby: Option<StandbyFile>,
     /// The text of the file, with which a reload compares the new one.
     pub text: String,
     /// True if the command line makes the gateway observe all collectives, whatever the file sets.
@@ -304,8 +308,13 @@ impl Config {
     /// Returns the core's part of the configuration, for one incarnation of the process.
     pub fn core(&self, incarnation: Incarnation) -> antiphon_core::Config {
         let vouch = self.vouch.as_ref().map(|vouching| vouching.settings());
+        // Siblings usually find each other through other regions, which may not run yet.
+        let siblings = self.standby.iter().flat_map(|file| &file.siblings);
+        let siblings = siblings.filter(|address| !self.seeds.contains(address));
         antiphon_core::Config {
             incarnation,
+            is_standby: self.standby.is_some(),
+            seeds: self.seeds.iter().chain(siblings).cloned().collect(),
             contact: antiphon_core::Contact {
                 endpoint: self.link.advertise.clone(),
                 version: self.core.contact.version.clone(),

@@ -3,32 +3,24 @@
 //! Only a linked gateway can ask them, so it starts with the defaults of a new region. That opens no
 //! route against their will, because a region carries transit only if all its gateways agree.
 
-use std::time::{Duration, Instant};
-
-use antiphon_admin::{DialCause, ReportQuery, Settings};
+use antiphon_admin::Settings;
 use antiphon_gateway::config::{self, Config};
-use tokio::time::sleep;
 use toml_edit::DocumentMut;
 
-use super::{ANSWER_TIMEOUT, service};
+use super::{service, siblings::SiblingReports};
 use crate::{
     Failure,
     installer::{
         AGAIN,
         document::set_in,
         folder::{self, Role},
-        known_for,
-        links::{self, POLL},
-        may_lose,
+        known_for, may_lose,
         notes::Notes,
         plan::{Plan, Run},
     },
     output::human,
-    source::{admin::AdminConnection, siblings},
+    source::admin::AdminConnection,
 };
-
-/// The time for a gateway to find a running sibling through its peers.
-const FIND_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A setting on which the gateways of a region must agree.
 #[derive(Clone, Copy)]
@@ -105,31 +97,31 @@ pub(super) fn note_defaults(plan: &Plan<'_>, config: &Config) -> Result<(), Fail
     Ok(())
 }
 
+/// Returns true if a setting is still the default of the first run.
+pub(super) fn is_pending(plan: &Plan<'_>) -> bool {
+    Shared::ALL.iter().any(|setting| plan.folder.file(setting.pending_file()).exists())
+}
+
 /// Replaces the pending defaults by the settings of the siblings.
 pub(super) async fn follow_siblings(
     plan: &Plan<'_>,
     config: &mut Config,
+    siblings: &SiblingReports,
     gateway: &mut AdminConnection,
     notes: &mut Notes,
 ) -> Result<(), Failure> {
     let folder = plan.folder;
     let mut pending = Shared::ALL.to_vec();
     pending.retain(|setting| folder.file(setting.pending_file()).exists());
-    if pending.is_empty() {
-        return Ok(());
-    }
-    let probed = links::probe(config, plan.siblings.clone()).await;
-    let accepts_us = probed.iter().any(Option::is_none);
-    let rejects_us =
-        probed.iter().flatten().any(|failure| failure.cause == DialCause::OurNameRejected);
-    let answers = ask(gateway, if accepts_us { FIND_TIMEOUT } else { Duration::ZERO }).await?;
+    let answers: Vec<_> =
+        siblings.reports.iter().map(|report| report.daemon.settings.clone()).collect();
     if !answers.is_empty() {
         let mut document = plan.document.clone();
         for setting in &pending {
             setting.adopt(&mut document, config, &answers);
         }
         Box::pin(replace_config(plan, &document.to_string(), config, gateway, notes)).await?;
-    } else if accepts_us || rejects_us {
+    } else if siblings.has_silent && !pending.is_empty() {
         notes.detail(format_args!(
             "The other gateways of this region are not linked with this one yet. Once they are, run \
              {AGAIN} to copy their settings for transit, --may-lose and --known-for."
@@ -159,23 +151,4 @@ async fn replace_config(
     *config = config::check(&config.file).map_err(Failure::usage)?;
     Box::pin(service::reload(gateway)).await?;
     Ok(())
-}
-
-/// Returns the settings of the siblings that answer in time.
-async fn ask(gateway: &mut AdminConnection, patience: Duration) -> Result<Vec<Settings>, Failure> {
-    let start = Instant::now();
-    loop {
-        let own = gateway.report().await?;
-        let mut answers = Vec::new();
-        for sibling in siblings(&own) {
-            if let Ok(report) = gateway.ask(&sibling, &ReportQuery, ANSWER_TIMEOUT).await? {
-                answers.push(report.daemon.settings);
-            }
-        }
-        let has_link = own.core.links.iter().any(|link| link.state.is_up());
-        if !answers.is_empty() || !has_link || start.elapsed() >= patience {
-            return Ok(answers);
-        }
-        sleep(POLL).await;
-    }
 }

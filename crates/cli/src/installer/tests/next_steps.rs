@@ -35,6 +35,7 @@ pub(super) fn running(peering: &Peering, uninstalled: &str) -> Running {
         Link { region: region.clone(), address: address.clone(), state }
     });
     Running {
+        standby_steps: None,
         report: report_with_seeds(&[]),
         reload: None,
         links: links.collect(),

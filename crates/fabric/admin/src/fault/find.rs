@@ -22,7 +22,9 @@ impl Report {
             lasted: core.broker.since,
             reason: daemon.troubles.broker.as_deref(),
         }));
-        if core.state != GatewayState::Active {
+        if let Some(reason) = daemon.settings.standby {
+            faults.push(Fault::Standby(reason));
+        } else if core.state != GatewayState::Active {
             faults.push(Fault::NotActive(core.state));
         } else if core.broker.up && !core.joined {
             faults.push(Fault::NotJoined);

@@ -12,7 +12,7 @@ use antiphon_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::Setup;
+use super::{Setup, Standby};
 
 /// The settings on which gateways have to agree, and the limits for values that `antiphon check`
 /// measures. Contains no secrets.
@@ -22,6 +22,9 @@ pub struct Settings {
     /// The author of the configuration. Since 0.5.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub setup: Option<Setup>,
+    /// The reason why the gateway takes no messages yet. Since 0.12.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standby: Option<Standby>,
     /// Servers of the broker.
     pub servers: Vec<String>,
     /// Monitoring ports of the broker's servers.

@@ -1,4 +1,4 @@
-//! The way in which a gateway was set up, which decides how an operator changes it.
+//! The way in which a gateway was set up, and how far its installation has got.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,20 @@ pub enum Setup {
     #[default]
     #[serde(other)]
     Manual,
+}
+
+/// The reason why a new gateway without a policy takes no messages yet.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Standby {
+    /// The installer has not asked its siblings yet whether they have a policy.
+    Unasked,
+    /// A sibling has a policy.
+    LacksPolicy,
+    /// A sibling was running, but could not be asked.
+    #[default]
+    #[serde(other)]
+    Unanswered,
 }
 
 impl Setup {

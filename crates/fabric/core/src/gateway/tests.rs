@@ -65,6 +65,7 @@ mod settling;
 mod siblings;
 mod sites;
 mod spokes;
+mod standby;
 mod teams;
 mod unasked;
 mod undrain;

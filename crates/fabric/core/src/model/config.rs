@@ -64,6 +64,10 @@ pub struct Config {
     /// [`Stop::Forwarding`]: crate::Stop::Forwarding
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observe: Option<BTreeSet<Collective>>,
+    /// True if this gateway links with others, but takes no message from them or from its broker.
+    /// Unlike a gateway that observes, it changes nothing about what its region exports and carries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_standby: bool,
     /// Addresses to dial until a gateway answers there.
     pub seeds: Vec<Endpoint>,
     /// Regions whose gateways are dialled besides the seeds; `None` for all. Our own region is
@@ -170,6 +174,7 @@ impl Config {
             joinable: None,
             transit: false,
             observe: None,
+            is_standby: false,
             seeds: Vec::new(),
             peers: None,
             reach: Reach::All,

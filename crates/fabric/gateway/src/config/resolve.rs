@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use super::{
     AUDIT_BYTES_DEFAULT, AUDIT_KEEP_DEFAULT, AuditFile, Broker, Config, DRAIN_GRACE_DEFAULT,
-    LOG_FILTER_DEFAULT, Log, Teams,
+    LOG_FILTER_DEFAULT, Log, StandbyFile, Teams,
     admin::admin,
     core_keys,
     files::Files,
@@ -91,6 +91,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
         file: path.into(),
         setup: setup::of(path),
         removed: setup::removed(path).unwrap_or_default(),
+        standby: if policy.file.is_some() { None } else { StandbyFile::beside(path) },
         text: String::new(),
         always_observes: false,
         list_file,

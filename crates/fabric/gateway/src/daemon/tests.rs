@@ -115,6 +115,7 @@ impl Fabric {
             antiphon_core::Config::new(fabric, region.parse().unwrap(), name, Incarnation(0));
         let auth = antiphon_broker::Auth::Anonymous;
         Config {
+            standby: None,
             file: "gateway.toml".into(),
             setup: antiphon_admin::Setup::Manual,
             removed: Vec::new(),

@@ -41,6 +41,7 @@ pub(crate) fn settings(config: &Config) -> Settings {
     let Config { broker, link, .. } = config;
     Settings {
         setup: Some(config.setup),
+        standby: config.standby.as_ref().map(|file| file.reason),
         servers: broker.common.servers.iter().map(ToString::to_string).collect(),
         monitors: broker.monitors.iter().map(ToString::to_string).collect(),
         broker_tls: broker.tls.is_some(),

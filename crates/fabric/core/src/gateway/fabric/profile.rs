@@ -92,10 +92,10 @@ impl Profile<'_> {
     /// Returns our place in the topology as other gateways should see it. A new broker connection
     /// is not shown while the gateway listens for beacons.
     ///
-    /// A gateway that only observes beside siblings that forward has no broker and no links for the
-    /// others, whatever their release. So they send all messages for our region to the siblings, and
-    /// none through this gateway. If all gateways of the region observe, they look like gateways
-    /// that export nothing.
+    /// A gateway that is on standby, or only observes beside siblings that forward, has no broker and
+    /// no links for the others, whatever their release. So they send all messages for our region to the
+    /// siblings, and none through this gateway. If all gateways of the region observe, they look like
+    /// gateways that export nothing.
     pub(crate) fn shown_topology(&self) -> Topology {
         let mut topology = self.topology();
         topology.broker &= !self.siblings.is_listening();
@@ -132,7 +132,10 @@ impl Profile<'_> {
             state: self.state,
             joined,
             // Siblings leave their queue groups in favour of a gateway with routes.
-            regions: if is_joining || self.rules.carries_nothing(self.view.config) {
+            regions: if is_joining
+                || self.view.config.is_standby
+                || self.rules.carries_nothing(self.view.config)
+            {
                 0
             } else {
                 self.view.reachable_regions()

@@ -81,6 +81,7 @@ impl Gateway {
         let ruled = if is_ours {
             Ok(())
         } else if self.config.transit
+            && !self.config.is_standby
             && !self.rules.carries_nothing(&self.config)
             && !self.config.spokes.separates(&end.creator.region, &end.to)
         {

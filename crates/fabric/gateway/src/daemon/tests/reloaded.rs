@@ -147,3 +147,21 @@ async fn gateway_does_not_start_with_an_emptied_policy_file() {
     let problems = config::check(&fabric.write("gateway.toml", FILE)).unwrap_err().to_string();
     assert!(problems.contains("policy.toml: is empty"), "{problems}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn standby_lasts_until_there_is_a_policy_and_does_not_return() {
+    let without_policy = FILE.replace("policy = { file = \"policy.toml\" }\n", "");
+    let mut fabric = Fabric::of(&[]).await;
+    fabric.authority.issue("gw", &["antiphon://acme/eu/eu-1"], &[]);
+    fabric.write("policy.toml", "[default]");
+    fabric.write(config::StandbyFile::NAME, "damaged");
+    let file = fabric.write("gateway.toml", &without_policy);
+    Box::pin(fabric.start_with(config::check(&file).unwrap())).await;
+
+    for (text, is_out) in [(without_policy.as_str(), true), (FILE, false), (&without_policy, false)]
+    {
+        fabric.write("gateway.toml", text);
+        assert!(fabric.reload(false).await.accepted);
+        assert_eq!(fabric.report("eu-1").await.daemon.settings.standby.is_some(), is_out);
+    }
+}

@@ -79,6 +79,10 @@ fn check(
     if current.always_observes {
         config.observe_always();
     }
+    // A gateway that already forwards is never taken out.
+    if current.standby.is_none() {
+        config.standby = None;
+    }
     let failed = |key, error: &(dyn std::error::Error + 'static)| {
         Problems::single(file, format_args!("{key}: {}", with_sources(error)))
     };

@@ -25,7 +25,9 @@ impl Profile<'_> {
         let is_listening = self.state == GatewayState::Starting && self.siblings.is_listening();
         JoinConditions {
             broker: self.broker.is_up(),
-            draining: self.state == GatewayState::Draining || self.rules.exclusion().is_some(),
+            draining: self.state == GatewayState::Draining
+                || self.view.config.is_standby
+                || self.rules.exclusion().is_some(),
             synchronised: self.is_synchronised()
                 && !is_listening
                 && !self.rules.start().is_waiting(),

@@ -52,7 +52,7 @@ pub(crate) struct QueueGroups {
 pub(crate) struct JoinConditions {
     /// True while the broker connection is up.
     pub(crate) broker: bool,
-    /// True while this gateway drains, or the list of regions keeps it from carrying messages.
+    /// True while this gateway drains, is on standby, or is excluded by the list of regions.
     pub(crate) draining: bool,
     /// True if adverts have been exchanged with another gateway.
     pub(crate) synchronised: bool,

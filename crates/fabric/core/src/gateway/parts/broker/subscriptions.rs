@@ -218,8 +218,8 @@ impl Broker {
         !rules.carries_nothing(config) || self.queue_groups.has(&Intake::Replies)
     }
 
-    /// Returns true if this gateway only observes, and siblings forward. All messages for the region
-    /// are then left to them, even while they have no broker.
+    /// Returns true if this gateway is on standby, or only observes while siblings forward. All
+    /// messages for the region are then left to the siblings, even while they have no broker.
     pub(crate) fn is_bystander(&self, view: FabricView<'_>, rules: &Rules) -> bool {
         let forwards = |(gateway, region, topology): (&GatewayId, &RegionId, &Topology)| {
             let is_sibling = region == view.region() && *gateway != view.me.gateway;
@@ -228,7 +228,9 @@ impl Broker {
                 && topology.state != GatewayState::Left
                 && offer.is_some_and(|offer| !offer.collectives.is_empty())
         };
-        !self.may_deliver(view.config, rules) && view.adverts.database().topologies().any(forwards)
+        view.config.is_standby
+            || (!self.may_deliver(view.config, rules)
+                && view.adverts.database().topologies().any(forwards))
     }
 }
 
