@@ -216,11 +216,11 @@ fn exports_nothing(evidence: &Evidence) -> Outcome {
 }
 
 /// Compares a setting between the gateways of each region.
-fn alike(evidence: &Evidence, what: &str, of: fn(&Settings) -> String) -> Outcome {
+fn alike(evidence: &Evidence, what: &str, of: fn(&Report, &Settings) -> String) -> Outcome {
     let mut regions: BTreeMap<&RegionId, BTreeMap<String, Vec<&GatewayId>>> = BTreeMap::new();
     for (report, settings) in reported(evidence) {
         let values = regions.entry(&report.core.region).or_default();
-        values.entry(of(settings)).or_default().push(&report.core.gateway);
+        values.entry(of(report, settings)).or_default().push(&report.core.gateway);
     }
     if !regions.values().any(|values| values.values().map(Vec::len).sum::<usize>() > 1) {
         return Outcome::inapplicable("no two gateways of one region were asked");
@@ -246,7 +246,7 @@ pub(super) fn by_value(gateways: &BTreeMap<String, Vec<&GatewayId>>) -> String {
 }
 
 fn exports(evidence: &Evidence) -> Outcome {
-    alike(evidence, "[export] collectives", |settings| human::list(&settings.collectives))
+    alike(evidence, "[export] collectives", |_, settings| human::list(&settings.collectives))
 }
 
 /// Compares what the gateways of each region observe. Observing is no fault.
@@ -273,19 +273,26 @@ fn observed(evidence: &Evidence) -> Outcome {
 }
 
 fn reply_settings(evidence: &Evidence) -> Outcome {
-    alike(evidence, "their reply subjects", |settings| {
+    alike(evidence, "their reply subjects", |_, settings| {
         let more: BTreeSet<_> = settings.reply_subjects.iter().collect();
         human::list(std::iter::once(&settings.reply_subject).chain(more))
     })
 }
 
 fn transit(evidence: &Evidence) -> Outcome {
-    alike(evidence, "[transit] allow", |settings| settings.transit.to_string())
+    alike(evidence, "[transit] allow", |_, settings| settings.transit.to_string())
 }
 
 fn federation_names(evidence: &Evidence) -> Outcome {
-    alike(evidence, "[federation] names", |settings| {
-        human::list(settings.federation.iter().map(|(name, region)| format!("{name}={region}")))
+    alike(evidence, "[federation] names", |report, settings| {
+        let ours = &report.core.region;
+        // Such a gateway serves each listed region under its own name, with or without an entry.
+        let serves_listed =
+            report.daemon.regions.is_some() && settings.federation.get(ours.as_str()) == Some(ours);
+        let names = settings.federation.iter().filter(|(name, region)| {
+            !serves_listed || *region == ours || name.as_str() != region.as_str()
+        });
+        human::list(names.map(|(name, region)| format!("{name}={region}")))
     })
 }
 

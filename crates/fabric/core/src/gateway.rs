@@ -27,7 +27,7 @@ mod rules;
 mod steps;
 mod task;
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
@@ -60,7 +60,10 @@ use crate::{
 ///
 /// No input makes it fail or panic. Everything that it keeps is bounded; see [`crate::Limits`].
 pub struct Gateway {
+    /// The configuration. Its `federation` also has the names that follow from the list of regions.
     config: Config,
+    /// The names for federated clients as they are configured.
+    declared_federation: BTreeMap<String, RegionId>,
     me: Creator,
     state: GatewayState,
     /// Random source, used only for dial backoff and for the phase of the pings.
@@ -130,7 +133,8 @@ impl Gateway {
             gateway: config.gateway.clone(),
             incarnation: config.incarnation,
         };
-        Self {
+        let mut gateway = Self {
+            declared_federation: config.federation.clone(),
             state: GatewayState::Starting,
             broker: Broker::new(&config),
             siblings: Siblings::new(&config, now.mono),
@@ -155,7 +159,9 @@ impl Gateway {
             rng,
             config,
             me,
-        }
+        };
+        gateway.config.federation = gateway.federation_names();
+        gateway
     }
 
     /// Advances the machine by one event and returns what the driver must do, in order.

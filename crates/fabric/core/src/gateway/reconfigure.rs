@@ -28,6 +28,8 @@ impl Gateway {
             ..config
         };
         let before = std::mem::replace(&mut self.config, config);
+        self.declared_federation.clone_from(&self.config.federation);
+        self.config.federation = self.federation_names();
         self.adverts.reconfigure(&self.config);
         self.actions.extend(self.broker.reconfigure(&self.config, self.now.mono));
         self.hints.reconfigure(&before, &self.config, self.now);

@@ -1,6 +1,9 @@
 //! Applies the list of regions to links, members, adverts and orders.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use crate::{
     Action, Config, Endpoint, Gateway, GatewayId, LinkId, RegionId,
@@ -134,6 +137,28 @@ impl Gateway {
         self.members.bar_seeds(&self.rules);
         self.broker.wake_joining();
         self.review_avoided_links();
+        let names = self.federation_names();
+        if names != self.config.federation {
+            self.config.federation = names;
+            self.actions.extend(self.broker.reconfigure(&self.config, self.now.mono));
+        }
+    }
+
+    /// Returns the names that this gateway serves to federated clients. If it serves its own region
+    /// under that region's name, it does the same for each member of the list.
+    pub(crate) fn federation_names(&self) -> BTreeMap<String, RegionId> {
+        let mut names = self.declared_federation.clone();
+        let ours = &self.me.region;
+        if self.config.regions.is_none() || names.get(ours.as_str()) != Some(ours) {
+            return names;
+        }
+        let list = self.region_list();
+        for region in list.regions().filter(|region| {
+            list.member_description(region).is_some() && !self.removed_regions().contains(*region)
+        }) {
+            names.entry(region.to_string()).or_insert_with(|| region.clone());
+        }
+        names
     }
 
     fn forget_excluded(&mut self) {

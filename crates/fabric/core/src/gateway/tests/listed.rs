@@ -374,3 +374,24 @@ fn member_that_was_only_refused_is_lost_for_as_long_as_it_dials() {
         assert_eq!((bench.gateway.absence(&region("ap")).is_some(), is_new), (is_lost, !is_lost));
     }
 }
+
+#[test]
+fn listed_regions_get_federation_names_only_if_our_own_region_has_one() {
+    for (name, is_served) in [("eu", true), ("europe", false)] {
+        let federation = [(name.to_owned(), region("eu"))].into();
+        let mut bench = Bench::unlinked(Config { federation, ..using_list() });
+        bench.handle(Event::Listed { entries: Vec::new(), source: Source::Stored });
+        bench.link("us-1", "us");
+        let actions = bench.wait(60);
+        bench.pass(&actions);
+
+        let added = submit(&mut bench, "sa", Change::Add(described("sa")));
+
+        let subscribes = added.iter().any(|action| {
+            matches!(action, Action::Subscribe { subject, .. } if subject == "choria.federation.sa.federation")
+        });
+        assert_eq!(subscribes, is_served, "{name}");
+        submit(&mut bench, "sa", Change::Remove);
+        assert!(!bench.gateway.config.federation.contains_key("sa"));
+    }
+}
