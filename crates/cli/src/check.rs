@@ -16,6 +16,7 @@ mod collectives;
 mod consent;
 pub(crate) mod coverage;
 mod dial_advice;
+mod dialling;
 pub mod docs;
 pub mod document;
 mod early_end;

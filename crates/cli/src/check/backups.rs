@@ -6,7 +6,8 @@ use antiphon_admin::Settings;
 use antiphon_core::RegionId;
 
 use super::{
-    Advice, Cure, Evidence, Finding, Outcome, consent::Consent, coverage, quorum, transit::Carriers,
+    Advice, Cure, Evidence, Finding, Outcome, consent::Consent, coverage, dialling::Dialling,
+    quorum, transit::Carriers,
 };
 use crate::output::human;
 
@@ -22,12 +23,16 @@ pub(super) fn second_way(evidence: &Evidence) -> Outcome {
     let only = only.filter(|(_, region, route)| {
         !(single.contains(region.region.as_str()) && route.next_hops == route.ends)
     });
+    let dialling = Dialling::of(evidence);
     let findings = only.map(|(report, region, route)| {
         let (us, them) = (&report.core.gateway, &region.region);
         let by = human::list(&route.next_hops);
-        Finding::warning(format!(
-            "{us} reaches region {them} only through {by}, and has no backup route"
-        ))
+        let text = format!("{us} reaches region {them} only through {by}, and has no backup route");
+        if dialling.may_link(&report.core.region, them) {
+            Finding::warning(text)
+        } else {
+            Finding::advice(text).next("add a gateway to the region between them")
+        }
     });
     let helpful = helpful_carriers(evidence);
     let good = match coverage::regions(helpful.keys()) {
@@ -111,18 +116,18 @@ fn ordered_down(evidence: &Evidence) -> impl Iterator<Item = (&RegionId, &Region
 pub(super) fn detour(evidence: &Evidence) -> Outcome {
     let linked = linked_regions(evidence);
     let detours = Detours::of(evidence, &linked);
-    let (regions, closed) = (evidence.region_names(), evidence.closed_regions());
+    let regions = evidence.region_names();
+    let dialling = Dialling::of(evidence);
     if regions.len() < 3 {
         return Outcome::inapplicable("there is no third region that could help").independent();
     }
     // Transit is off unless operators choose it, so its absence is no fault.
     let carriers: Vec<_> =
         regions.into_iter().filter(|third| detours.transit.contains(third)).collect();
-    // A region that cannot be dialled has no link with a third one of this kind, and a spoke has
-    // links only with its hubs.
+    // A spoke has links only with its hubs.
     let can_link = |end: &RegionId, third: &RegionId| {
-        let is_closed = closed.contains(end) && closed.contains(third);
-        end != third && !is_closed && (!evidence.is_spoke(end) || linked.contains(&(end, third)))
+        linked.contains(&(end, third))
+            || (end != third && dialling.may_link(end, third) && !evidence.is_spoke(end))
     };
     let (pairs, direct): (Vec<_>, Vec<_>) =
         linked.iter().copied().filter(|(region, other)| region < other).partition(

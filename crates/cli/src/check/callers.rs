@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_admin::{AuthorityFacts, Report, VouchedFacts};
-use antiphon_core::RegionId;
+use antiphon_core::{RegionId, policy::Direction};
 
 use super::{Advice, Cure, Evidence, Finding, Outcome, coverage, facts::Proof};
 use crate::output::human;
@@ -51,7 +51,12 @@ pub(super) fn accepted(evidence: &Evidence) -> Outcome {
         } else {
             Finding::warning(text)
         };
-        let cure = evidence.cure_in(rejected.to.as_str(), Cure::TrustCa(Some(rejected.from)));
+        let cure = if rejected.reason == Reason::NoListedEntry {
+            Cure::VouchForListed
+        } else {
+            Cure::TrustCa(Some(rejected.from))
+        };
+        let cure = evidence.cure_in(rejected.to.as_str(), cure);
         finding.next(
             cure.filter(|_| rejected.from != rejected.to).unwrap_or_else(|| rejected.advice()),
         )
@@ -142,6 +147,7 @@ fn rejected(evidence: &Evidence) -> BTreeSet<Rejected<'_>> {
     let all = cas.iter().flat_map(|(from, cas)| cas.iter().map(move |ca| (*from, *ca)));
     let serving = evidence.reports().filter(|report| !report.daemon.trust.broker.is_empty());
     let spokes = &evidence.spokes();
+    let by_region = &evidence.by_region();
     let rejected = serving.flat_map(|report| {
         all.clone().filter_map(move |(from, ca)| {
             let is_listed = report.daemon.regions.as_ref().is_some_and(|list| {
@@ -162,7 +168,17 @@ fn rejected(evidence: &Evidence) -> BTreeSet<Rejected<'_>> {
                 | Reason::GatewaysDiffer) => reason,
             };
             let to = &report.core.region;
-            let is_meant = !spokes.separates(from.as_str(), to.as_str());
+            let may_pass =
+                |at: &Report, direction| at.core.policy.policy.may_pass(direction, from, to);
+            // The nodes need not accept callers whose requests a policy never lets through.
+            let is_allowed = from == to
+                || (may_pass(report, Direction::Accept)
+                    && by_region
+                        .get(from)
+                        .into_iter()
+                        .flatten()
+                        .any(|at| may_pass(at, Direction::Export)));
+            let is_meant = is_allowed && !spokes.separates(from.as_str(), to.as_str());
             is_meant.then_some(Rejected { from, to, ca: &ca.name, reason })
         })
     });

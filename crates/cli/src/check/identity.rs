@@ -168,11 +168,9 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-014",
         title: "Each region has its own CA, if CAs are bound to regions",
-        meaning: "[identity] cas binds one CA to several regions, so a gateway with a certificate \
-                  from that CA can act as any of them. Only the issuing CA matters, not a shared \
-                  root. If all these gateways are listed by host name, as the installer does, this \
-                  is only advice: the CA would have to issue a certificate for the other region's \
-                  host.",
+        meaning: "[identity] cas or the list of regions binds one CA to several regions, so that CA \
+                  can issue a certificate for a gateway of any of them. Only the issuing CA matters, \
+                  not a shared root. This is only advice, and changes no exit code.",
         next: Advice::hint(
             "name a CA in [identity] cas that issues certificates for this region only",
         ),
@@ -180,12 +178,16 @@ pub(super) const CHECKS: &[Check] = &[
     },
 ];
 
+const ON_PURPOSE: &str = "nothing, if these regions share their CA on purpose";
+
 fn shared(evidence: &Evidence) -> Outcome {
     let findings = evidence.reports().flat_map(|report| {
         let gateway = &report.core.gateway;
         let shared = shared_cas(&report.daemon.trust.shared_cas, &report.daemon.settings);
-        shared
-            .map(move |finding| Finding { text: format!("{gateway}: {}", finding.text), ..finding })
+        // The regions work together like this, and their operators may have no other CA.
+        shared.map(move |finding| {
+            Finding::advice(format!("{gateway}: {}", finding.text)).next(ON_PURPOSE)
+        })
     });
     Outcome::of(findings, "no CA is bound to several regions")
 }
@@ -206,7 +208,7 @@ pub(super) fn shared_cas(
             return Finding::warning(text);
         }
         // The names of hosts tell these regions apart, as in a fabric that has only one CA.
-        Finding::advice(text).next("nothing, if these regions share their CA on purpose")
+        Finding::advice(text).next(ON_PURPOSE)
     })
 }
 

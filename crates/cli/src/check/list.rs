@@ -38,7 +38,7 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "[[vouch.callers]] ca sets a file for a listed region. If you change that \
                   region's CA in the list, its callers are still verified with the old one.",
         next: Advice::hint(
-            "delete ca and crl in that entry, so that the list supplies them: docs/signed-list.md#convert-a-fabric",
+            "delete ca and crl in that entry, so that the list supplies them: docs/reference/signed-list.md#convert-by-hand",
         ),
         test: Test::Running(callers_listed),
     },

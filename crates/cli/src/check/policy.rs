@@ -10,8 +10,8 @@ use antiphon_admin::{Report, Settings};
 use antiphon_core::{DropReason, GatewayId, Order, OrderView, RegionId, policy::Direction};
 
 use super::{
-    Advice, Check, Cure, Evidence, Finding, Outcome, Test, collectives, coverage, evidence::RECENT,
-    losses, never_linked::NeverLinked, refused,
+    Advice, Check, Cure, Evidence, Finding, Outcome, Test, collectives, coverage,
+    dialling::Dialling, evidence::RECENT, losses, never_linked::NeverLinked, refused,
 };
 use crate::{output::human, resource::halts, suggest::did_you_mean};
 
@@ -115,8 +115,9 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "POLI-011",
         title: "Any two regions may link",
-        meaning: "Two regions never link, because neither has the other in [link] peers. That is \
-                  fine in a star topology, if a third region relays their traffic.",
+        meaning: "Two regions never link, because [link] peers keeps each from dialling the other. \
+                  If a third region relays their traffic, this is only advice, and changes no exit \
+                  code. Two regions behind firewalls cannot link, and are not reported.",
         next: Advice::hint("add one of the two to [link] peers of the other"),
         test: Test::Running(no_dialler),
     },
@@ -124,9 +125,9 @@ pub(super) const CHECKS: &[Check] = &[
         code: "POLI-012",
         title: "Policies reject only what they should",
         meaning: "Messages were dropped in the last five minutes, because a region does not \
-                  export, accept or relay them, a caller was not verified, events exceeded their \
-                  limit, or a rule denied this command's ping. Other rejections by rules or rate \
-                  limits are only noted in the result.",
+                  export, accept or relay them, a caller was not verified, or events exceeded their \
+                  limit. If a rule denied this command's ping, that is only advice. Other rejections \
+                  by rules or rate limits are only noted in the result.",
         next: Advice::run_and(
             "antiphon drops",
             " ",
@@ -169,7 +170,7 @@ pub(super) const CHECKS: &[Check] = &[
         code: "POLI-016",
         title: "No policy denies everything",
         meaning: "A region's policy does not allow any request, either by a rule or by default. \
-                  That is fine if the region should stay isolated.",
+                  This is only advice, and changes no exit code.",
         next: Advice::run_and("antiphon policy show", "; ", "add an allow rule: docs/policy.md"),
         test: Test::Running(refused::everything),
     },
@@ -445,26 +446,33 @@ fn policies(evidence: &Evidence) -> Outcome {
 }
 
 fn no_dialler(evidence: &Evidence) -> Outcome {
-    let mut gateways: BTreeMap<&RegionId, Vec<&Settings>> = BTreeMap::new();
-    for (report, settings) in reported(evidence) {
-        gateways.entry(&report.core.region).or_default().push(settings);
-    }
-    let dials = |region: &RegionId, other: &RegionId| {
-        let mut all = gateways.get(region).into_iter().flatten();
-        all.any(|settings| settings.peers.as_ref().is_none_or(|peers| peers.contains(other)))
-    };
-    let regions: Vec<&RegionId> = gateways.keys().copied().collect();
-    let hubs: Vec<_> = regions.iter().copied().filter(|name| !evidence.is_spoke(name)).collect();
+    let dialling = Dialling::of(evidence);
+    let regions: BTreeSet<_> = reported(evidence).map(|(report, _)| &report.core.region).collect();
+    let hubs: BTreeSet<_> = regions.iter().copied().filter(|it| !evidence.is_spoke(it)).collect();
+    let routed = evidence.other_regions().filter(|(_, view)| view.route.is_some());
+    let routed: BTreeSet<_> =
+        routed.map(|(report, view)| (&report.core.region, &view.region)).collect();
     let mut findings = Vec::new();
-    for region in &regions {
+    for &region in &regions {
         let others = if evidence.is_spoke(region) { &hubs } else { &regions };
-        for other in others.iter().filter(|other| *other > region) {
-            if !dials(region, other) && !dials(other, region) {
-                let text = format!(
-                    "regions {region} and {other} never link, because neither has the other in [link] peers"
-                );
-                findings.push(Finding::warning(text));
+        for &other in others.iter().filter(|other| **other > region) {
+            let (from, to) =
+                if dialling.is_closed(other) { (other, region) } else { (region, other) };
+            if dialling.may_link(region, other) || dialling.is_closed(to) {
+                continue;
             }
+            let text = format!("regions {region} and {other} never link, because of [link] peers");
+            let finding = if routed.contains(&(region, other)) {
+                // A site is meant to reach other data centres through its hub.
+                if evidence.is_spoke(region) || evidence.is_spoke(other) {
+                    continue;
+                }
+                Finding::advice(text)
+            } else {
+                Finding::warning(text)
+            };
+            let next = Advice::hint("for a direct link, add ").value(to);
+            findings.push(finding.next(next.words(" to [link] peers in ").value(from)));
         }
     }
     Outcome::of(findings, human::count(regions.len() as u64, "region"))
@@ -495,7 +503,8 @@ fn orders(evidence: &Evidence) -> Outcome {
         let what = format!("{what}: halted in {places} {since} ago by {by} of region {region}");
         let because = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
         let finding = Finding::warning(format!("{what}{because}, {left}"));
-        finding.next(format!("{} in {region}, once the reason is gone", halts::lift(view)))
+        let lift = Advice::run_line(halts::lift(view), " ", "in ").value(region);
+        finding.next(lift.words(", once the reason is gone"))
     });
     let is_known = evidence.reports().any(|report| !report.core.is_uncompared);
     let good = if is_known { "nothing is halted" } else { "" };

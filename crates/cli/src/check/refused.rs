@@ -80,6 +80,8 @@ pub(super) fn recently(evidence: &Evidence) -> Outcome {
         let next = refusals.advice();
         if is_revoked || refusals.are_intended(evidence, reason) {
             notes.push(next.map_or_else(|| text.clone(), |next| format!("{text} -> {next}")));
+        } else if BY_RULE.contains(&reason) {
+            findings.push(Finding::advice(text).next_if_known(next));
         } else {
             findings.push(Finding::warning(text).next_if_known(next));
         }
@@ -152,7 +154,7 @@ pub(super) fn everything(evidence: &Evidence) -> Outcome {
         found.extend(denied.map(|(_, what)| (&report.core.region, *what)));
     }
     let findings = found.into_iter().map(|(region, what)| {
-        Finding::warning(format!("the policy of region {region} denies all requests {what}"))
+        Finding::advice(format!("the policy of region {region} denies all requests {what}"))
     });
     Outcome::of(findings, human::count(evidence.by_region().len() as u64, "region"))
 }

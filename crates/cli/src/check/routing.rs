@@ -45,7 +45,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Every route has a backup",
         meaning: "A region is reachable through only one neighbour. If that fails, nothing is \
                   delivered until it returns or new routes are computed. If transit would provide \
-                  a second route, this is only advice, and changes no exit code. MEMB-012 reports \
+                  a second route, or the configuration excludes a direct link, this is only advice, \
+                  and changes no exit code. MEMB-012 reports \
                   regions with a single gateway.",
         next: Advice::run_and(
             "antiphon routes",
@@ -60,8 +61,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Transit regions provide a second route",
         meaning: "A region allows transit, but could not relay traffic between two others if their \
                   direct links failed, because it has no route to one of them. Pairs are ignored \
-                  if no region allows transit for them, or if carriers or shut_out in a policy \
-                  excludes all that do.",
+                  if no region allows transit for them, or if firewalls, [link] peers or policies \
+                  exclude all that do.",
         next: Advice::run_and("antiphon topology", " ", "shows which links are missing"),
         test: Test::Running(backups::detour),
     },

@@ -22,6 +22,8 @@ pub(crate) enum Cure<'a> {
     TrustUs { peer: &'a str, region: &'a RegionId },
     /// Trust the CA of a peer, whose region may be known.
     TrustCa(Option<&'a RegionId>),
+    /// Vouch for the callers of a region that the list has gained.
+    VouchForListed,
     /// Give all gateways the same peers, under the same names.
     SamePeers,
     /// Stop expecting this region or host.
@@ -70,6 +72,7 @@ impl Cure<'_> {
             | Self::SamePeers
             | Self::Remove(_) => true,
             Self::Address
+            | Self::VouchForListed
             | Self::Transit
             | Self::Export(_)
             | Self::Monitors
@@ -112,6 +115,9 @@ impl Cure<'_> {
             }
             Self::Address => run("check the network and the port; if the address is wrong, ")
                 .words(" --advertise HOST:PORT there"),
+            Self::VouchForListed => {
+                run("with a file from antiphon region export, ").words(" --join FILE")
+            }
             Self::Transit => run("").words(" --transit"),
             // The option replaces the collectives of earlier runs.
             Self::Export(new) => {
@@ -176,7 +182,7 @@ impl Cure<'_> {
                     "renew its Secret; with cert-manager, kubectl describe certificate shows why that fails",
                 ));
             }
-            Self::ApplyWhitelist | Self::OwnCertificate => return None,
+            Self::ApplyWhitelist | Self::OwnCertificate | Self::VouchForListed => return None,
         };
         Some(change.words(" in the chart's values, and run helm upgrade"))
     }

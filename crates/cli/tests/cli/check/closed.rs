@@ -69,3 +69,40 @@ fn without_a_third_region_for_their_traffic_transit_is_advised() {
     assert!(finding.text.starts_with("eu and us have no route to each other"), "{finding:?}");
     assert!(finding.next.as_ref().unwrap().to_string().contains("[transit] allow"));
 }
+
+/// Returns the findings that make `check --strict` fail.
+fn warnings(evidence: &Evidence) -> Vec<String> {
+    let findings = check::run(evidence).into_iter().flat_map(|answer| answer.outcome.findings);
+    findings.filter(|finding| !finding.is_advice).map(|finding| finding.text).collect()
+}
+
+fn dial_only_ap(evidence: &mut Evidence) {
+    for report in evidence.asked.iter_mut().map(|asked| &mut asked.report) {
+        if report.core.region.as_str() != "ap" {
+            report.daemon.settings.peers = Some(["ap".parse().unwrap()].into());
+        }
+    }
+}
+
+#[test]
+fn two_regions_behind_firewalls_are_not_advised_to_link() {
+    let mut evidence = fabric();
+    dial_only_ap(&mut evidence);
+    assert_eq!(failed(&check::run(&evidence)), BTreeSet::new());
+}
+
+#[test]
+fn hub_with_a_shared_ca_and_a_one_way_policy_gets_only_advice() {
+    let mut evidence = good::evidence();
+    cases::unlink_regions(&mut evidence, "eu", "us");
+    dial_only_ap(&mut evidence);
+    for report in evidence.asked.iter_mut().map(|asked| &mut asked.report) {
+        let regions = ["eu", "us"].map(str::to_owned).into();
+        report.daemon.trust.shared_cas.insert("CN=root".to_owned(), regions);
+        if report.core.region.as_str() == "us" {
+            report.core.policy.policy.export.otherwise = antiphon_core::policy::Effect::Deny;
+        }
+    }
+    assert_eq!(warnings(&evidence), [""; 0]);
+    assert_eq!(failed(&check::run(&evidence)), ["IDENT-014", "POLI-011", "POLI-016"].into());
+}

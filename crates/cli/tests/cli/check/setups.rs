@@ -104,7 +104,7 @@ fn weakened_guards_are_advice_with_the_whole_command() {
 }
 
 #[test]
-fn shared_ca_is_only_advice_if_gateways_are_named_by_host() {
+fn shared_ca_is_advice_in_a_running_fabric_and_before_a_start_if_hosts_are_named() {
     let mut evidence = failing("IDENT-014");
     let mut before_start = super::preflight::good();
     before_start.tried.shared_cas = first(&mut evidence).daemon.trust.shared_cas.clone();
@@ -120,7 +120,7 @@ fn shared_ca_is_only_advice_if_gateways_are_named_by_host() {
             settings.named_regions = regions.iter().map(|name| name.parse().unwrap()).collect();
         }
 
-        assert_eq!(check::exit(&check::run(&evidence), true), exit);
+        assert_eq!(check::exit(&check::run(&evidence), true), Exit::Good);
         assert_eq!(check::exit(&check::run_preflight(&before_start), true), exit);
     }
     let text = short(evidence, Setup::Installer);

@@ -181,7 +181,13 @@ impl Policy {
     /// Returns true if the transit rules allow any request between these two regions.
     #[must_use]
     pub fn may_transit(&self, from: &RegionId, to: &RegionId) -> bool {
-        let Rules { rules, otherwise } = &self.transit;
+        self.may_pass(Direction::Transit, from, to)
+    }
+
+    /// Returns true if the rules of one direction allow any request from one region to the other.
+    #[must_use]
+    pub fn may_pass(&self, direction: Direction, from: &RegionId, to: &RegionId) -> bool {
+        let Rules { rules, otherwise } = self.rules(direction);
         for rule in rules.iter().filter(|rule| rule.is_between(from, to)) {
             if rule.effect == Effect::Allow || rule.matches_all_between() {
                 return rule.effect == Effect::Allow;
