@@ -16,6 +16,7 @@ mod revoke;
 mod show;
 mod sign;
 mod source;
+mod unvouched;
 
 use crate::{Exit, Failure, identity::files};
 

@@ -299,3 +299,28 @@ fn conversion_keeps_a_bound_ca_from_other_regions() {
     let messages = desk.run(&format!("region remove us {ALICE}")).stderr;
     assert!(String::from_utf8(messages).unwrap().contains("is listed for eu too"));
 }
+
+#[test]
+fn conversion_lists_the_callers_of_a_region_that_shares_our_ca() {
+    let desk = Desk::new();
+    desk.write(
+        "gateway.toml",
+        "fabric = 'acme'\nregion = 'eu'\ngateway = 'eu-1'\nexport.collectives = []\n\
+         admin.listen = 'unix:eu-1.sock'\nbroker.servers = ['nats://b']\n\
+         identity.names = { eu = ['eu-1.example.net'], us = ['us-1.example.net'] }\n\
+         [link]\nlisten = '0.0.0.0:7440'\nadvertise = 'eu-1.example.net:7440'\n\
+         tls = { certificate = 'eu-1.pem', key = 'eu-1-key.pem', ca = 'eu-ca.pem' }",
+    );
+
+    let list = ListFile::parse(&desk.ok("region init --config gateway.toml --key alice.key"));
+
+    let list = list.unwrap().list();
+    let us = list.member_description(&"us".parse().unwrap()).unwrap();
+    assert_eq!(us.callers_ca.as_ref(), Some(&us.ca));
+}
+
+#[test]
+fn new_region_with_another_ca_names_the_command_that_vouches_for_it() {
+    let messages = Desk::with_list().messages(&format!("region add ap.request {ALICE}"));
+    assert!(messages.contains("antiphon config new --install --join FILE"), "{messages}");
+}

@@ -14,7 +14,7 @@ use antiphon_client::away_line;
 use antiphon_core::{GatewayId, OrderView, RegionId, Snapshot};
 use anyhow::anyhow;
 
-use super::{confirmations, crl, files, source};
+use super::{confirmations, crl, files, source, unvouched};
 use crate::{
     Exit, Failure,
     command::runtime,
@@ -103,12 +103,16 @@ impl SubmitArgs {
             let is_repaired =
                 report.daemon.regions.as_ref().is_some_and(|list| list.lapsed || !list.has_list)
                     || (report.core.is_uncompared && regions.len() > 1);
-            let before = if is_repaired { &after } else { &before };
-            let targets = confirmations::targets(&report, before, &after, &loaded.refused);
+            let running = if is_repaired { &after } else { &before };
+            let targets = confirmations::targets(&report, running, &after, &loaded.refused);
             let expected =
                 confirmations::Expected { entries: in_force(&after, regions), shut_out: revoked };
             let confirmed =
                 confirmations::wait(&asked, &report.core, targets, expected, self.wait).await?;
+            Box::pin(unvouched::at_gateways(&asked, &report, &before, &after))
+                .await
+                .iter()
+                .for_each(message);
             if !change.entries.iter().all(SignedEntry::is_admission) {
                 show_outdated_file(&asked.report().await?);
             }

@@ -23,6 +23,7 @@ use super::{
     known::{Known, Purpose},
     neighbours, sign,
     source::{NoList, SourceArgs},
+    unvouched,
 };
 use crate::{
     Exit, Failure,
@@ -104,6 +105,11 @@ pub(super) fn add(args: &AddArgs) -> Result<Exit, Failure> {
         }
         neighbours::fit(list, &request.region, request.description.clone()).map(Change::Add)
     })?;
+    if args.change.source.list.is_some()
+        && let Some(file) = &changed.list
+    {
+        unvouched::in_file(&file.list(), &request.region).into_iter().for_each(message);
+    }
     match changed.list.filter(|_| !io::stdout().is_terminal()) {
         Some(list) => files::print_list(&list)?,
         None => message("for the join file, run antiphon region export > FILE after the change"),

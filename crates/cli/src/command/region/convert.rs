@@ -66,12 +66,15 @@ fn describe(
 ) -> Result<Description, Failure> {
     let trust = &config.link.tls.files;
     let names = config.naming.names.get(region).into_iter().flatten();
+    let ca = match trust.region_cas.get(region.as_str()) {
+        Some(file) => files::read_cas(file)?,
+        None => unbound_cas(config, region)?,
+    };
+    // This gateway needs no entry for a region with its own CA, but the gateways of a third one do.
+    let callers = callers_ca(config, region).map(|file| files::read_cas(file)).transpose()?;
     let mut description = Description {
-        ca: match trust.region_cas.get(region.as_str()) {
-            Some(file) => files::read_cas(file)?,
-            None => unbound_cas(config, region)?,
-        },
-        callers_ca: callers_ca(config, region).map(|file| files::read_cas(file)).transpose()?,
+        callers_ca: Some(callers.unwrap_or_else(|| ca.clone())),
+        ca,
         names: names.map(|name| name.to_ascii_lowercase()).collect(),
         ..Description::default()
     };

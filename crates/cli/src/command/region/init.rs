@@ -71,8 +71,9 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
             Unlisted::Allow,
         );
         message(format_args!(
-            "Copy the signed list to all gateways, add this to their files with its name, and \
-             reload them:\n\n{section}"
+            "Copy the signed list to all gateways, and run as root on each:\n  \
+             antiphon config new --install --join FILE\n\
+             Where you write the files by hand, add this instead, and reload them:\n\n{section}"
         ));
     }
     Ok(Exit::Good)
