@@ -10,6 +10,7 @@
 
 mod apply;
 mod args;
+mod cluster;
 pub mod copy;
 mod document;
 mod file;
@@ -36,9 +37,9 @@ use antiphon_gateway::config::Problems;
 use anyhow::anyhow;
 use tokio::signal::unix::{SignalKind, signal};
 
-pub(crate) use self::plan::text::regions_section;
 use self::{apply::Written, folder::Folder, notes::Notes, plan::Plan, read::Machine};
 pub use self::{args::Args, copy::stale_copies};
+pub(crate) use self::{cluster::BrokerCluster, plan::text::regions_section};
 use crate::{Exit, Failure, output::screen::message};
 
 /// The collective of a Choria that configures none.

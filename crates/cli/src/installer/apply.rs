@@ -147,8 +147,11 @@ pub(crate) async fn start(
     };
     Box::pin(forget_removed(plan, &mut gateway, notes)).await?;
     let links = match &plan.peering {
-        Some(peering) => Box::pin(links::wait(peering, config, &mut gateway)).await?,
-        None => Vec::new(),
+        // With a list, `--peer` no longer decides which links there should be.
+        Some(peering) if !plan.has_list() => {
+            Box::pin(links::wait(peering, config, &mut gateway)).await?
+        }
+        Some(_) | None => Vec::new(),
     };
     Box::pin(settle(&mut gateway, &links)).await?;
     let mut steps = None;

@@ -17,6 +17,9 @@ const LATER: &str = "Change an installed gateway, with --install";
 const VALUES: &str = "Settings that --install detects on a broker";
 const OTHER: &str = "Join with a signed list or with seeds, instead of --peer";
 
+/// The options that name the other regions in place of `--peer`.
+const WITHOUT_PEER: [&str; 3] = ["join", "seed", "hub"];
+
 /// The arguments of `antiphon config new`. On a terminal, the command asks for missing values.
 #[derive(Clone, Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("other_regions").args(["join", "install"]).multiple(true)))]
@@ -42,6 +45,11 @@ pub struct Args {
     /// region can lift this region's halts, read its requests or carry its messages.
     #[arg(long, help_heading = JOIN)]
     pub(crate) separate_teams: bool,
+    /// No connection from other regions may come in
+    ///
+    /// The gateway then opens all links itself. Two such regions reach each other through a third.
+    #[arg(long, help_heading = JOIN)]
+    pub(crate) behind_firewall: bool,
     /// Do not forward requests yet
     ///
     /// The gateway only records what it would forward, and `antiphon observe` shows the result.
@@ -51,7 +59,7 @@ pub struct Args {
     #[arg(long, requires = "install", conflicts_with = "observe", help_heading = LATER)]
     pub(crate) forward: bool,
     /// A collective whose requests are forwarded to and from other regions; repeat the option for
-    /// each collective [default: mcollective; with --peer, the ones in Choria's configuration]
+    /// each collective [default: mcollective; with --install on a broker, those in Choria's configuration]
     #[arg(long, value_name = "NAME", help_heading = LATER, hide_short_help = true)]
     pub(crate) collective: Vec<Collective>,
     /// Carry messages between other regions [default with --install: the same as the region's
@@ -112,7 +120,8 @@ pub struct Args {
     #[arg(long, value_name = "FILE", requires = "vouch_certificate", help_heading = VALUES, hide_short_help = true)]
     pub(crate) vouch_key: Option<PathBuf>,
     /// The signed list of regions, from `antiphon region init`, `add` or `export`. It supplies the
-    /// gateway's names, the other regions, and the keys that may change the list
+    /// gateway's names, the other regions, and the keys that may change the list. An installed
+    /// gateway switches to the list, and vouches for the callers of new regions with another CA
     #[arg(long, value_name = "FILE", conflicts_with = "names", help_heading = OTHER, hide_short_help = true)]
     pub(crate) join: Option<PathBuf>,
     /// Accept the list only if it has this fingerprint
@@ -134,25 +143,25 @@ pub struct Args {
 
 /// The options that only a gateway on the machine of Choria's broker has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
-#[group(requires = "install", conflicts_with_all = ["file", "join", "seed", "hub", "names"])]
+#[group(requires = "install", conflicts_with_all = ["file", "names"])]
 pub(crate) struct PeerArgs {
     /// Another region and all its brokers
     ///
     /// Use the host names that are in the brokers' certificates. You can repeat the option, and a
     /// later run adds to the peers of earlier runs.
-    #[arg(long, value_name = "REGION=HOST,...", value_parser = peer, help_heading = JOIN)]
+    #[arg(long, value_name = "REGION=HOST,...", value_parser = peer, conflicts_with_all = WITHOUT_PEER, help_heading = JOIN)]
     pub(crate) peer: Vec<Peer>,
     /// Another region's CA, if it differs
     ///
     /// The file should also contain the CA's CRL. You can repeat the option. The gateway then
     /// requests a privileged certificate from this region's Puppet CA, so that it can vouch for the
     /// other region's callers. A region's first CA also needs --same-team or --separate-teams.
-    #[arg(long, value_name = "REGION=FILE", value_parser = peer_ca, help_heading = JOIN)]
+    #[arg(long, value_name = "REGION=FILE", value_parser = peer_ca, conflicts_with_all = WITHOUT_PEER, help_heading = JOIN)]
     pub(crate) peer_ca: Vec<(RegionId, PathBuf)>,
     /// Let the callers of --peer-ca keep their names
     ///
     /// That CA's admin.mcollective then has all the rights of your own.
-    #[arg(long, conflicts_with = "separate_teams", help_heading = JOIN)]
+    #[arg(long, conflicts_with_all = ["separate_teams", "join"], help_heading = JOIN)]
     pub(crate) same_team: bool,
     /// Request a certificate named HOST.antiphon from the Puppet CA, and use it instead of the
     /// Puppet agent's. This is the default for a new gateway on a Puppet Server. A gateway that is
@@ -162,7 +171,7 @@ pub(crate) struct PeerArgs {
     /// Remove another region, or a broker
     ///
     /// The broker may be in any region. May be repeated.
-    #[arg(long, value_name = "REGION|HOST", value_delimiter = ',', help_heading = LATER)]
+    #[arg(long, value_name = "REGION|HOST", value_delimiter = ',', conflicts_with_all = WITHOUT_PEER, help_heading = LATER)]
     pub(crate) remove: Vec<String>,
     /// Where callers from other CAs keep their own names, accept only the names in this machine's
     /// certname_whitelist, as a new installation does
@@ -214,6 +223,14 @@ impl Args {
     /// Returns the setting for transit, if an option names it.
     pub(crate) fn transit(&self) -> Option<bool> {
         (self.transit || self.no_transit).then_some(self.transit)
+    }
+
+    /// Returns true if the options leave nothing to detect that a gateway needs to start.
+    pub(crate) fn names_all_files(&self) -> bool {
+        self.certificate.is_some()
+            && self.key.is_some()
+            && self.ca.is_some()
+            && !self.broker.is_empty()
     }
 
     /// Returns true if other options than `--peer` name the other regions.

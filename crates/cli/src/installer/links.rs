@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use antiphon_admin::{DialCause, Fault, Report};
-use antiphon_core::{AbsenceCause, Endpoint, RegionId};
+use antiphon_core::{AbsenceCause, Endpoint, MemberView, RegionId};
 use antiphon_gateway::{
     config::Config,
     preflight::{self, SeedResult},
@@ -13,11 +13,14 @@ use tokio::time::sleep;
 use super::{
     folder::ca_name,
     read::{peer_ca::EXPORT, peering::Peering},
+    removal::plain_host,
 };
 use crate::{Failure, output::text::clean_line, source::admin::AdminConnection};
 
 /// The time for a link to a peer that answers. It covers the gateway's pause after failed dials.
 const LINK_TIMEOUT: Duration = Duration::from_secs(45);
+/// The time for a peer that cannot be dialled to open the link itself, or for a route around it.
+const UNDIALLED_TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) const POLL: Duration = Duration::from_millis(250);
 
 /// The link with a gateway that `--peer` names.
@@ -29,6 +32,12 @@ pub(crate) struct Link {
 
 pub(crate) enum LinkState {
     Up,
+    /// The peer cannot be dialled, but other regions carry its messages.
+    Routed,
+    /// Both gateways are behind firewalls, and no region carries their messages.
+    LacksTransit,
+    /// This gateway is behind a firewall, and the peer, which it does not know yet, may be too.
+    Unseen,
     Failed(LinkFailure),
     /// The operator has taken the gateway out of the seeds.
     RemovedByHand,
@@ -44,8 +53,43 @@ impl Link {
     pub(crate) fn failure(&self) -> Option<DialCause> {
         match &self.state {
             LinkState::Failed(failure) => Some(failure.cause),
-            LinkState::Up | LinkState::RemovedByHand => None,
+            LinkState::Unseen => Some(DialCause::Unreachable),
+            LinkState::Up
+            | LinkState::Routed
+            | LinkState::LacksTransit
+            | LinkState::RemovedByHand => None,
         }
+    }
+
+    /// Returns true if the operator must correct something. One region has to be the first, so a peer
+    /// that may only lack its gateway is no fault.
+    pub(crate) fn is_fault(&self) -> bool {
+        match &self.state {
+            LinkState::Failed(failure) => failure.cause != DialCause::NotListening,
+            LinkState::LacksTransit => true,
+            LinkState::Up | LinkState::Routed | LinkState::Unseen | LinkState::RemovedByHand => {
+                false
+            }
+        }
+    }
+
+    /// Returns true if the peer accepts no connection, as behind a firewall.
+    fn is_undialled(&self) -> bool {
+        matches!(self.failure(), Some(DialCause::NotListening | DialCause::Unreachable))
+    }
+
+    /// Updates a link with a peer that may have dialled this gateway, or be known through others.
+    fn follow(&mut self, peering: &Peering, report: &Report) {
+        if is_linked(peering, report, &self.address) {
+            self.state = LinkState::Up;
+        } else if self.is_undialled() && self.member(report).is_some_and(|it| it.route.is_some()) {
+            self.state = LinkState::Routed;
+        }
+    }
+
+    fn member<'a>(&self, report: &'a Report) -> Option<&'a MemberView> {
+        let mut members = report.core.gateways.iter().filter(|it| it.region == self.region);
+        members.find(|member| plain_host(&member.endpoint) == self.address.host())
     }
 }
 
@@ -61,8 +105,8 @@ impl LinkFailure {
         let own = &peering.region;
         let cure = match self.cause {
             DialCause::UnknownHost => "Correct the spelling in --peer, or add the host to DNS".to_owned(),
-            DialCause::NotListening => return format!("no gateway is running there yet. If one is, open port {port} in the firewall"),
-            DialCause::Unreachable => format!("Check that the host is up, and open port {port} between the broker machines in the firewall"),
+            DialCause::NotListening => return format!("no gateway is running there yet. If one is, open port {port} in the firewall, or give it --behind-firewall"),
+            DialCause::Unreachable => format!("Check that the host is up, and open port {port} between the broker machines in the firewall. If no connection may come in there, install it with --behind-firewall instead"),
             DialCause::NotAGateway => "Another program answers there: correct the port in --peer, or leave it out".to_owned(),
             DialCause::OtherCa => {
                 let file = ca_name(region);
@@ -93,7 +137,7 @@ pub(crate) fn awaited_region<'a>(fault: &Fault<'a>, links: &[Link]) -> Option<&'
     let mut links = links.iter().filter(|link| link.region == view.region).peekable();
     let is_awaited = view.absence?.cause == AbsenceCause::NeverLinked
         && links.peek().is_some()
-        && links.all(|link| link.failure() == Some(DialCause::NotListening));
+        && links.all(|link| link.failure().is_some() && !link.is_fault());
     is_awaited.then_some(&view.region)
 }
 
@@ -144,12 +188,49 @@ pub(crate) async fn wait(
         links.push(Link { region: region.clone(), address: address.clone(), state });
     }
 
-    // A peer that cannot be dialled may have opened the link itself.
-    let report = gateway.report().await?;
-    for link in links.iter_mut().filter(|link| is_linked(peering, &report, &link.address)) {
-        link.state = LinkState::Up;
-    }
+    Box::pin(follow_undialled(&mut links, peering, config, gateway)).await?;
     Ok(links)
+}
+
+/// Waits for the peers that cannot be dialled, because they may be behind a firewall.
+async fn follow_undialled(
+    links: &mut [Link],
+    peering: &Peering,
+    config: &Config,
+    gateway: &mut AdminConnection,
+) -> Result<(), Failure> {
+    let start = Instant::now();
+    let report = loop {
+        let report = gateway.report().await?;
+        links.iter_mut().for_each(|link| link.follow(peering, &report));
+        // A gateway behind a firewall can only learn of such a peer over another link.
+        let may_learn =
+            config.reach.is_all() || report.core.links.iter().any(|it| it.state.is_up());
+        let waits =
+            may_learn && links.iter().any(|it| it.failure() == Some(DialCause::Unreachable));
+        if !waits || start.elapsed() > UNDIALLED_TIMEOUT {
+            break report;
+        }
+        sleep(POLL).await;
+    };
+    if !config.reach.is_all() {
+        judge_behind_firewall(links, &report);
+    }
+    Ok(())
+}
+
+/// Sets the state of the peers that a gateway behind a firewall has neither dialled nor reached.
+pub(super) fn judge_behind_firewall(links: &mut [Link], report: &Report) {
+    // If no peer answers at all, the firewall may also block the connections that go out.
+    let gets_out = links.iter().any(|link| link.failure() != Some(DialCause::Unreachable));
+    for link in links.iter_mut().filter(|link| link.is_undialled()) {
+        let is_unreachable = link.failure() == Some(DialCause::Unreachable);
+        match link.member(report) {
+            Some(member) if !member.reach.is_all() => link.state = LinkState::LacksTransit,
+            None if gets_out && is_unreachable => link.state = LinkState::Unseen,
+            Some(_) | None => {}
+        }
+    }
 }
 
 /// Returns true if the link with the gateway at an address is up.

@@ -1,7 +1,9 @@
 //! The second step: computes the new configuration and the files to copy. Writes nothing.
 
 pub(super) mod certificates;
+mod conversion;
 mod given;
+mod listed;
 mod mentions;
 mod merge;
 mod peering;
@@ -55,7 +57,7 @@ pub(crate) struct Plan<'a> {
     pub(crate) orders_may_lose: bool,
     /// True if an option sets the time for which absent nodes are known.
     pub(crate) orders_known_for: bool,
-    /// The values of an installation with `--peer`.
+    /// The values of an installation on Choria's broker.
     pub(crate) peering: Option<Box<Peering>>,
     pub(crate) warnings: Vec<String>,
 }
@@ -96,9 +98,9 @@ impl<'a> Plan<'a> {
             warnings: Vec::new(),
         };
         match machine.values {
-            Values::Peering(peering) => plan.use_peering(args, peering)?,
+            Values::Peering(peering) => plan.use_peering(args, peering, machine.join.as_ref())?,
             Values::Given(answers) => plan.use_answers(args, *answers)?,
-            Values::Installed => plan.change_installed(args)?,
+            Values::Installed => plan.change_installed(args, machine.join.as_ref())?,
         }
         plan.require_no_new_signing_key()?;
         plan.require_unexpired_vouch_certificate(args)?;
@@ -138,6 +140,13 @@ impl<'a> Plan<'a> {
         if args.separate_teams {
             set(root, "separate_teams", Some(&value(true)));
         }
+        if args.behind_firewall {
+            self.set_behind_firewall();
+        }
+    }
+
+    fn set_behind_firewall(&mut self) {
+        set_in(&mut self.document, "link", "reach", &value("siblings"));
     }
 
     /// Returns the setting for transit, if this run writes one.

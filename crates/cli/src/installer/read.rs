@@ -1,7 +1,7 @@
 //! The first step: reads what is installed, and finds the values for the gateway.
 
 pub(super) mod answers;
-mod choria;
+pub(super) mod choria;
 pub(super) mod join;
 mod listen;
 pub(super) mod peer_ca;
@@ -15,7 +15,7 @@ pub(super) mod teams;
 use antiphon_text::{FileKind, Text};
 use toml_edit::DocumentMut;
 
-use self::{answers::Answers, peering::Peering};
+use self::{answers::Answers, join::Join, peering::Peering};
 use super::{
     Args,
     args::PeerArgs,
@@ -39,13 +39,15 @@ pub(crate) struct Machine {
     /// The originals of the installed copies.
     pub(crate) sources: Option<Sources>,
     pub(crate) values: Values,
+    /// The list of `--join`, unless the values contain it.
+    pub(crate) join: Option<Join>,
 }
 
 /// The source of the gateway's values.
 pub(crate) enum Values {
-    /// Choria's and Puppet's files, and the options of all runs: `--peer`, or `--region` alone.
+    /// Choria's and Puppet's files, and the options of all runs: `--peer`, `--join`, or `--region` alone.
     Peering(Box<Peering>),
-    /// The options of a first run with `--join` or `--seed`.
+    /// The options of a first run with `--seed`, or with `--join` and without files to detect.
     Given(Box<Answers>),
     /// The installed configuration, in a later run for a gateway without `--peer`.
     Installed,
@@ -71,35 +73,58 @@ impl Machine {
         };
 
         // Without a broker here, the command asks for the values instead.
-        let names_only_region = continued.is_none()
-            && args.region.is_some()
-            && args.certificate.is_none()
-            && !args.joins_without_peer()
-            && choria::has_broker_file();
-        let values = if previous.is_some() || args.peers != PeerArgs::default() || names_only_region
+        let detects = if args.join.is_some() {
+            !args.names_all_files()
+        } else {
+            args.region.is_some() && args.certificate.is_none() && !args.joins_without_peer()
+        };
+        let is_on_broker = continued.is_none() && detects && choria::has_broker_file();
+        let is_peering = previous.is_some() || args.peers != PeerArgs::default() || is_on_broker;
+        let mut join = None;
+        if let Some(list) = &args.join
+            && (is_peering || continued.is_some())
         {
-            if args.joins_without_peer() {
-                return Err(is_there(&file));
+            join = Some(Join::read(list.clone(), args.fingerprint.as_deref())?);
+        }
+        let values = if is_peering {
+            if join.is_none() && args.joins_without_peer() {
+                return Err(if previous.is_some() {
+                    is_there(&file)
+                } else {
+                    stop(
+                        "--seed and --hub cannot be used with the options for Choria's broker, unless you add --join",
+                    )
+                });
             }
             if continued.is_some() && previous.is_none() {
                 return Err(lacks_peering(args, folder));
             }
-            if let Some(before) = before.as_ref().filter(|_| args.force) {
+            if let Some(before) = &before
+                && args.force
+                && join.is_none()
+            {
                 require_peers_again(args, before)?;
             }
             folder.require_protected()?;
             teams::choose(args, before.as_ref().unwrap_or(&DocumentMut::new()), previous.as_ref())?;
-            let peering =
-                Box::pin(Peering::read(args, folder, previous.zip(continued), notes)).await?;
+            let peering = Box::pin(Peering::read(
+                args,
+                folder,
+                previous.zip(continued),
+                join.as_ref(),
+                notes,
+            ))
+            .await?;
             Values::Peering(Box::new(peering))
         } else if continued.is_some() {
             Values::Installed
         } else {
             let mut answers = Answers::gather(Args { file, ..args.clone() })?;
+            answers.follow_choria(args)?;
             answers.needs_ipv6 = listen::address(&answers.advertise).await.is_ipv6();
             Values::Given(Box::new(answers))
         };
-        Ok(Self { before, sources, values })
+        Ok(Self { before, sources, values, join })
     }
 }
 

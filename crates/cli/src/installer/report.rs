@@ -9,10 +9,11 @@ pub(super) mod unadmitted;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_admin::{DialCause, Fault, Report, Severity};
+use antiphon_admin::{Fault, Report, Severity};
 use antiphon_gateway::config::Config;
 
 use super::{
+    AGAIN,
     apply::{Reload, Running, Written},
     folder,
     links::{Link, LinkState, awaited_region},
@@ -72,11 +73,8 @@ pub(super) fn show_result(
     notes: Notes,
 ) -> Exit {
     message(result(plan, config, running, notes));
-    if config.standby.is_some() {
-        return Exit::Problem;
-    }
-    let mut causes = running.iter().flat_map(|running| &running.links).filter_map(Link::failure);
-    if causes.all(|cause| cause == DialCause::NotListening) { Exit::Good } else { Exit::Problem }
+    let has_fault = running.iter().flat_map(|running| &running.links).any(Link::is_fault);
+    if has_fault || config.standby.is_some() { Exit::Problem } else { Exit::Good }
 }
 
 /// Prints the advice and the warnings about files that were written, although the run has failed.
@@ -227,6 +225,22 @@ fn link_lines(peering: &Peering, links: &[Link], notes: &mut Notes) -> Vec<Strin
     for Link { region, address, state } in links {
         match state {
             LinkState::Up => lines.push(format!("{region}: linked with {address}")),
+            LinkState::Routed => lines.push(format!("{region}: reaches {address} through other gateways")),
+            LinkState::LacksTransit => {
+                let reason = format!(
+                    "both regions are behind firewalls, so a third must relay their messages. On each \
+                     broker of a region that both can reach, run {AGAIN} --transit"
+                );
+                failed.entry((region, reason)).or_default().push(address);
+            }
+            LinkState::Unseen => {
+                let reason = format!(
+                    "it cannot be dialled. If it is behind a firewall too, a third region relays the \
+                     messages once it runs. Otherwise, open port {} there",
+                    address.port()
+                );
+                failed.entry((region, reason)).or_default().push(address);
+            }
             LinkState::Failed(failure) => {
                 let reason = failure.describe(peering, region, address.port());
                 failed.entry((region, reason)).or_default().push(address);

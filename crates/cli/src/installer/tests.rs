@@ -1,7 +1,9 @@
 //! Tests of the files that `--install` writes. `tests/choria/walk` runs the whole command.
 
+mod firewalls;
 mod guards;
 mod later;
+mod listed;
 mod lost_nodes;
 mod monitors;
 mod next_steps;
@@ -366,6 +368,7 @@ fn short_help_has_only_the_common_options() {
             "--peer-ca",
             "--same-team",
             "--separate-teams",
+            "--behind-firewall",
             "--observe",
             "--remove",
             "--forward"

@@ -15,15 +15,14 @@ use super::files::{self, invalid};
 use crate::{
     Exit, Failure,
     identity::holder::{Holder, LINK_PORT, check_dialable},
+    installer::BrokerCluster,
     output::screen::{message, print},
 };
 
 /// The arguments of `antiphon region request`.
 #[derive(Clone, Debug, clap::Args)]
-#[command(mut_arg("ca", |arg| arg.required(true)))]
-#[command(mut_arg("certificate", |arg| arg.required(true)))]
 pub struct RequestArgs {
-    /// The name of the fabric [default: from a URI in the certificates]
+    /// The name of the fabric [default: from a URI in the certificates; without --certificate, choria]
     #[arg(long, value_name = "NAME")]
     fabric: Option<RegionId>,
     /// The name of the new region [default: from a URI in the certificates]
@@ -133,14 +132,33 @@ pub(super) fn request(args: &RequestArgs) -> Result<Exit, Failure> {
     if let Some(first) = args.facts.certificate.first() {
         holder = Holder::read(first)?;
     }
-    let missing =
-        |flag| Failure::usage(anyhow!("add {flag}: the certificate has no antiphon:// URI"));
+    let missing = |flag| {
+        Failure::usage(anyhow!(
+            "add {flag}: no certificate has an antiphon:// URI that supplies it"
+        ))
+    };
+    let mut facts = args.facts.clone();
+    let mut cluster = None;
+    if facts.certificate.is_empty() {
+        holder.fabric = BrokerCluster::default_fabric();
+        cluster = Some(BrokerCluster::of_this_machine()?);
+    }
     let mut request = Request {
         fabric: args.fabric.clone().or(holder.fabric).ok_or_else(|| missing("--fabric"))?,
         region: args.region.clone().or(holder.region).ok_or_else(|| missing("--region"))?,
         description: Description { callers_ca: Some(String::new()), ..Description::default() },
     };
-    args.facts.apply(&mut request)?;
+    if facts.ca.is_none() {
+        facts.ca = Some(match &cluster {
+            Some(cluster) => cluster.ca().to_owned(),
+            None => BrokerCluster::of_this_machine()?.ca().to_owned(),
+        });
+    }
+    if let Some(cluster) = &cluster {
+        facts.apply_cas(&mut request.description)?;
+        facts.add_cluster(cluster, &mut request)?;
+    }
+    facts.apply(&mut request)?;
     if request.description.gateways.is_empty() {
         let text = "the certificate names no single gateway: add --gateway NAME=HOST for each";
         return Err(Failure::usage(anyhow!(text)));
@@ -185,6 +203,33 @@ impl Facts {
         if let Some(warning) = mixed_names_warning(&request.region, description) {
             message(format_args!("{warning} (warning)"));
         }
+        Ok(())
+    }
+
+    /// Adds a gateway for each broker of this machine's cluster, named as the installer names it.
+    fn add_cluster(&self, cluster: &BrokerCluster, request: &mut Request) -> Result<(), Failure> {
+        let Request { region, description, .. } = request;
+        let certificate = cluster.certificate();
+        if !files::is_issued_by(certificate, &description.ca)? {
+            return Err(invalid(
+                certificate,
+                format_args!("no CA of region {region} has issued it"),
+            ));
+        }
+        add_issuers(certificate, description)?;
+        let hosts = cluster.hosts();
+        for host in &hosts {
+            let is_only = hosts.len() == 1 && self.gateways.len() == 1;
+            let named = self.gateways.iter().find(|named| is_only || named.address.host() == *host);
+            let gateway = match named {
+                Some(named) => named.gateway.clone(),
+                None => cluster.gateway_name(region, host)?,
+            };
+            let address = if self.behind_firewall { None } else { at_host(host) };
+            let listed = ListedGateway { address, host: Some((*host).to_owned()) };
+            description.gateways.insert(gateway, listed);
+        }
+        description.names.extend(cluster.name_of_own_certificate());
         Ok(())
     }
 

@@ -67,7 +67,12 @@ pub(crate) async fn obtain(args: &Args, plan: &Plan<'_>, notes: &mut Notes) -> R
     notes.details.drain(..).for_each(message);
     // The terminal may be gone by the end of the wait, and the next run cannot detect autosigning.
     notes.warnings.iter().skip(earlier_warnings).for_each(message);
-    enrolment.show_requests(&waiting);
+    let callers = if plan.has_list() {
+        "listed regions with another CA".to_owned()
+    } else {
+        human::list(&peering.options.own_cas)
+    };
+    enrolment.show_requests(&waiting, &callers);
     if plan.own_certificate == OwnCertificate::Starting {
         // The other gateways should accept the name before this one starts.
         message(commands::for_own_certificate(plan, peering));
@@ -141,14 +146,14 @@ impl Enrolment<'_> {
         self.folder.put(request.pending_certificate(), certificate, Role::Certificate).map(drop)
     }
 
-    fn show_requests(&self, waiting: &[Waiting<'_>]) {
+    /// Prints the requests, and how to sign them. `callers` names the regions to vouch for.
+    fn show_requests(&self, waiting: &[Waiting<'_>], callers: &str) {
         let Peering { region, options, site, .. } = self.peering;
         for Waiting { request, signing } in waiting {
             if request.is_privileged() {
                 message(format_args!(
-                    "The gateway has created a key to vouch for callers of {}. Once it is signed, this key \
-                     can command every node of {region}. It stays on this machine.",
-                    human::list(&options.own_cas)
+                    "The gateway has created a key to vouch for callers of {callers}. Once it is signed, this key \
+                     can command every node of {region}. It stays on this machine."
                 ));
             } else if site.has_signing_key {
                 message(

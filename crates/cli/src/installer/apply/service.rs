@@ -30,7 +30,7 @@ pub(super) async fn start(plan: &Plan<'_>, config: &Config) -> Result<Option<Rel
     systemctl("enable", GATEWAY_UNIT)?;
     systemctl("start", CERTIFICATES_UNIT)?;
     // A new list may have other signers, which a running gateway would refuse.
-    let may_reload = plan.peering.is_some() || plan.run == Run::Later;
+    let may_reload = plan.run == Run::Later || (plan.peering.is_some() && !plan.has_list());
     let reload = if may_reload && let Ok(mut gateway) = connect(config).await {
         Some(Box::pin(reload(&mut gateway)).await?)
     } else {

@@ -1,6 +1,6 @@
 //! The plan for an installation with `--join` or `--seed`, whose values all come from options.
 
-use std::path::{Path, absolute};
+use std::path::absolute;
 
 use antiphon_admin::regions::RegionList;
 use antiphon_core::RegionId;
@@ -9,7 +9,7 @@ use toml_edit::value;
 use super::{Plan, parse_generated};
 use crate::{
     Failure,
-    identity::{files::read_list, holder::check_dialable},
+    identity::holder::check_dialable,
     installer::{
         Args,
         copy::Sources,
@@ -57,8 +57,15 @@ impl Plan<'_> {
     }
 
     /// Plans a later run, which sets the keys and replaces the files that its options name.
-    pub(super) fn change_installed(&mut self, args: &Args) -> Result<(), Failure> {
+    pub(super) fn change_installed(
+        &mut self,
+        args: &Args,
+        join: Option<&Join>,
+    ) -> Result<(), Failure> {
         self.require_same_membership(args)?;
+        if let Some(join) = join {
+            self.use_list(args, join, None)?;
+        }
         for (is_given, section, key, values) in [
             (!args.broker.is_empty(), "broker", "servers", list(&args.broker)),
             (!args.monitor.is_empty(), "broker", "monitors", list(&args.monitor)),
@@ -109,24 +116,10 @@ impl Plan<'_> {
         for (region, name) in &args.names {
             self.require_values(&["identity", "names", region.as_str()], [name])?;
         }
-        args.join.iter().try_for_each(|file| self.require_same_list(file, args))
+        Ok(())
     }
 
-    fn require_same_list(&self, file: &Path, args: &Args) -> Result<(), Failure> {
-        self.require_values(&["regions", "list"], [folder::LIST])?;
-        Join::read(file.to_owned(), args.fingerprint.as_deref())?;
-        if read_list(file)?.fingerprint()
-            == read_list(&self.folder.file(folder::LIST))?.fingerprint()
-        {
-            return Ok(());
-        }
-        Err(stop(
-            "--join: the gateway was installed with another list, and gets changes over its links: \
-             leave the option out, or use --force to start afresh",
-        ))
-    }
-
-    fn require_values(
+    pub(super) fn require_values(
         &self,
         keys: &[&str],
         given: impl IntoIterator<Item: ToString>,
@@ -155,7 +148,7 @@ impl Plan<'_> {
         }
     }
 
-    fn find_siblings(&mut self, list: &RegionList, region: &RegionId) {
+    pub(super) fn find_siblings(&mut self, list: &RegionList, region: &RegionId) {
         let gateways =
             list.member_description(region).into_iter().flat_map(|region| &region.gateways);
         let others = gateways.filter(|(name, _)| !self.has_text(&["gateway"], name.as_str()));

@@ -5,6 +5,7 @@ use toml_edit::{DocumentMut, Item, TableLike, value};
 use super::{
     Plan,
     certificates::OwnCertificate,
+    conversion::leave_trust_to_list,
     merge::{Change, merge},
     parse_generated,
 };
@@ -14,7 +15,7 @@ use crate::{
         Args,
         document::{entries_mut, get, get_mut, list, set, set_in, texts},
         folder,
-        read::{peer_ca::PeerCa, peering::Peering, teams},
+        read::{join::Join, peer_ca::PeerCa, peering::Peering, teams},
         record::Record,
         rename::Rename,
         stop,
@@ -29,6 +30,7 @@ impl Plan<'_> {
         &mut self,
         args: &Args,
         mut peering: Box<Peering>,
+        join: Option<&Join>,
     ) -> Result<(), Failure> {
         self.choose_certificate(args, &peering)?;
         if self.own_certificate != OwnCertificate::Unused {
@@ -38,12 +40,18 @@ impl Plan<'_> {
             Some(previous) => self.merge_changes(args, &peering, previous)?,
             None => self.document = parse_generated(&peering.generated())?,
         }
+        if let Some(join) = join {
+            self.use_list(args, join, Some(&peering))?;
+        }
         if args.peers.apply_whitelist {
             self.apply_whitelist(&peering)?;
         }
         self.choose_vouch_certificate(args, &peering)?;
         self.copies.extend(peering.peer_cas.iter().flat_map(PeerCa::files));
-        self.siblings = peering.sibling_addresses();
+        // The list knows the addresses better, if it has any.
+        if self.siblings.is_empty() {
+            self.siblings = peering.sibling_addresses();
+        }
         self.peering = Some(peering);
         Ok(())
     }
@@ -65,7 +73,13 @@ impl Plan<'_> {
             ));
         }
         let mut old = parse_generated(&previous.generated)?;
-        let new = parse_generated(&peering.generated())?;
+        let mut new = parse_generated(&peering.generated())?;
+        if self.has_list() && !self.document.contains_key("identity") {
+            // The list has replaced these settings, so their changes must not return.
+            for generated in [&mut old, &mut new] {
+                leave_trust_to_list(generated, |_| true);
+            }
+        }
         for rename in Rename::between(&self.before, &new) {
             // A new entry of `[[vouch.callers]]` would admit callers that the operator has excluded.
             if rename.is_whole
@@ -148,7 +162,7 @@ impl Plan<'_> {
         Ok(())
     }
 
-    fn callers(&mut self) -> Vec<&mut dyn TableLike> {
+    pub(super) fn callers(&mut self) -> Vec<&mut dyn TableLike> {
         entries_mut(get_mut(&mut self.document, &["vouch", "callers"]))
     }
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use antiphon_gateway::config::ADMIN_FOLDER_DEFAULT;
 use antiphon_https::tcp::loopback;
 
-use super::text::{list, quoted};
+use super::text::{federation_section, list, quoted};
 use crate::installer::{
     folder::{CA, CERTIFICATE, CRL, KEY, VOUCH_CERTIFICATE, VOUCH_KEY, ca_name, crl_name},
-    read::{answers::http_port, peer_ca::PeerCa, peering::Peering, teams},
+    read::{answers::http_port, choria::Choria, peer_ca::PeerCa, peering::Peering, teams},
 };
 
 impl Peering {
@@ -124,37 +124,15 @@ listen = "unix:{ADMIN_FOLDER_DEFAULT}/{gateway}.sock"
         if self.site.choria.has_federation_broker() {
             return String::new();
         }
-        let names: Vec<_> =
-            self.regions().map(|region| format!("{region} = {}", quoted(region))).collect();
-        format!(
-            "\n[federation]\n\
-             # For choria req --federations NAME, which asks only that region.\n\
-             names = {{ {} }}\n",
-            names.join(", ")
-        )
+        federation_section(self.regions())
     }
 
     fn vouch_section(&self) -> String {
         if self.peer_cas.is_empty() {
             return String::new();
         }
-        let mut text = format!(
-            r#"
-[vouch]
-# Signs the requests of the callers below again. This key can command every node of the region.
-certificate = "{VOUCH_CERTIFICATE}"
-key = "{VOUCH_KEY}"
-ca = "{CA}"
-"#
-        );
-        if let Some(patterns) = self.site.choria.privileged_users() {
-            text += &format!("node_privileged = {}\n", list(patterns.value));
-        }
-        if let Some(patterns) = self.site.choria.allowed_users() {
-            text += &format!("node_allow = {}\n", list(patterns.value));
-        }
-        text.extend(self.peer_cas.iter().map(|peer| self.callers_entry(peer)));
-        text
+        let entries: String = self.peer_cas.iter().map(|peer| self.callers_entry(peer)).collect();
+        vouch_keys(Some(&self.site.choria)) + &entries
     }
 
     fn callers_entry(&self, PeerCa { region, crl, .. }: &PeerCa) -> String {
@@ -181,4 +159,24 @@ callers = ["choria=*.mcollective"]
             crl = list(crl.iter().map(|_| crl_name(region))),
         )
     }
+}
+
+/// Returns the section `[vouch]` without its callers. `choria` supplies the settings of the nodes.
+pub(super) fn vouch_keys(choria: Option<&Choria>) -> String {
+    let mut text = format!(
+        r#"
+[vouch]
+# Signs the requests of the callers below again. This key can command every node of the region.
+certificate = "{VOUCH_CERTIFICATE}"
+key = "{VOUCH_KEY}"
+ca = "{CA}"
+"#
+    );
+    if let Some(patterns) = choria.and_then(Choria::privileged_users) {
+        text += &format!("node_privileged = {}\n", list(patterns.value));
+    }
+    if let Some(patterns) = choria.and_then(Choria::allowed_users) {
+        text += &format!("node_allow = {}\n", list(patterns.value));
+    }
+    text
 }

@@ -4,9 +4,19 @@ use std::{fmt::Display, path::Path};
 
 use antiphon_admin::regions::{Signers, Unlisted};
 use antiphon_broker::ServerUrl;
+use antiphon_core::RegionId;
 use toml::Value;
 
 use crate::installer::read::answers::Answers;
+
+/// The entry of `[[vouch.callers]]` for all regions in the list.
+pub(super) const LISTED_CALLERS: &str = r#"
+[[vouch.callers]]
+# The operators who sign the list of regions can admit callers.
+from = "listed"
+callers = ["choria=*.mcollective"]
+as = "choria={name}.{region}"
+"#;
 
 impl Answers {
     /// Returns the text of the file.
@@ -60,7 +70,7 @@ impl Answers {
              [export]\n\
              # Collectives whose requests may pass to and from other regions.\n\
              collectives = {collectives}\n\
-             \n\
+             {federation}\n\
              [http]\n\
              # Serves /readyz, /healthz and /metrics. Use 0.0.0.0 if Prometheus runs on another host.\n\
              listen = {http}\n\
@@ -104,6 +114,8 @@ impl Answers {
             },
             regions = self.regions_text().unwrap_or_default(),
             vouch = self.vouch_text().unwrap_or_default(),
+            federation =
+                if self.serves_region_names { federation_section([region]) } else { String::new() },
             nodes = self.nodes_text().unwrap_or_default(),
             seeds = list(&self.seeds),
             collectives = list(&self.collectives),
@@ -135,14 +147,20 @@ impl Answers {
              certificate = {certificate}\n\
              key = {key}\n\
              ca = {ca}\n\
-             \n\
-             [[vouch.callers]]\n\
-             # The operators who sign the list of regions can admit callers.\n\
-             from = \"listed\"\n\
-             callers = [\"choria=*.mcollective\"]\n\
-             as = \"choria={{name}}.{{region}}\"\n"
+             {LISTED_CALLERS}"
         ))
     }
+}
+
+/// Returns the section `[federation]`, in which each region has its own name.
+pub(super) fn federation_section<'a>(regions: impl IntoIterator<Item = &'a RegionId>) -> String {
+    let names = regions.into_iter().map(|region| format!("{region} = {}", quoted(region)));
+    format!(
+        "\n[federation]\n\
+         # For choria req --federations NAME, which asks only that region.\n\
+         names = {{ {} }}\n",
+        Vec::from_iter(names).join(", ")
+    )
 }
 
 /// Returns the section `[regions]` for the list in `file`.

@@ -18,11 +18,16 @@ use antiphon_wire::Collective;
 use anyhow::anyhow;
 use rustix::fs::{Access, access};
 
-use super::{join::Join, prompt::Prompt};
+use super::{
+    choria::{Choria, has_broker_file},
+    join::Join,
+    prompt::Prompt,
+    site,
+};
 use crate::{
     Failure,
     identity::holder::{Holder, LINK_PORT, check_dialable},
-    installer::{Args, COLLECTIVE_DEFAULT, args::server, stop},
+    installer::{Args, COLLECTIVE_DEFAULT, args::server, record::Options, stop},
     output::screen::message,
 };
 
@@ -71,6 +76,8 @@ pub(crate) struct Answers {
     pub(crate) hubs: Vec<RegionId>,
     /// True if other regions cannot dial the gateway.
     pub(crate) behind_firewall: bool,
+    /// True if federated clients can name each listed region.
+    pub(crate) serves_region_names: bool,
     /// The files with which the gateway vouches for callers of listed regions.
     pub(crate) vouch: Option<VouchFiles>,
 }
@@ -183,7 +190,10 @@ impl Answers {
             certificate: from_folder(&folder, certificate)?,
             join: join.transpose()?,
             vouch: vouch.transpose()?,
-            behind_firewall: !args.hub.is_empty() || listed.is_some_and(|it| it.address.is_none()),
+            serves_region_names: false,
+            behind_firewall: args.behind_firewall
+                || !args.hub.is_empty()
+                || listed.is_some_and(|it| it.address.is_none()),
             hubs: args.hub,
             key: from_folder(&folder, key.ok_or_else(missing)?)?,
             ca: from_folder(&folder, ca.ok_or_else(missing)?)?,
@@ -205,6 +215,34 @@ impl Answers {
             needs_ipv6: false,
             folder,
         })
+    }
+
+    /// Takes the defaults for `--install --join` from Choria's files, if this machine is a broker.
+    pub(super) fn follow_choria(&mut self, args: &Args) -> Result<(), Failure> {
+        let Some(join) = &self.join else { return Ok(()) };
+        self.serves_region_names = true;
+        if !has_broker_file() {
+            return Ok(());
+        }
+        let choria = Choria::read(&Options { servers: Some(Vec::new()), ..Options::default() })?;
+        self.serves_region_names = !choria.has_federation_broker();
+        if !choria.has_network_broker() {
+            return Ok(());
+        }
+        if args.collective.is_empty() {
+            let names = choria.collectives().value;
+            self.collectives =
+                names.iter().map(|name| name.parse().map_err(stop)).collect::<Result<_, _>>()?;
+        }
+        if args.monitor.is_empty() {
+            let listed = join.list.member_description(&self.region).map(|it| &it.gateways);
+            let others = listed.into_iter().flatten().filter(|(name, _)| **name != self.gateway);
+            let siblings = others.filter_map(|(_, listed)| listed.host.clone()).collect();
+            let urls = site::monitors(&choria, self.advertise.host(), &siblings)?.value;
+            self.monitors =
+                urls.iter().map(|url| url.parse().map_err(stop)).collect::<Result<_, _>>()?;
+        }
+        Ok(())
     }
 
     /// Returns the admin address as it can be typed in the current folder.

@@ -44,7 +44,7 @@ pub(crate) struct Choria {
 pub(crate) struct ChoriaFile(Settings);
 
 /// Returns true if the configuration of Choria's broker is in its usual place.
-pub(super) fn has_broker_file() -> bool {
+pub(crate) fn has_broker_file() -> bool {
     Path::new(BROKER_FILE).exists()
 }
 
@@ -98,6 +98,10 @@ impl Choria {
             return Found::new(vec![COLLECTIVE_DEFAULT.to_owned()], DEFAULT);
         }
         Found::new(names.into_iter().collect(), human::list(lists.iter().map(|list| &list.source)))
+    }
+
+    pub(crate) fn has_network_broker(&self) -> bool {
+        self.broker.flag("plugin.choria.broker_network") == Some(true)
     }
 
     pub(crate) fn has_federation_broker(&self) -> bool {

@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use antiphon_admin::regions::{ListedGateway, RegionList, denied};
+use antiphon_admin::regions::{Description, ListedGateway, RegionList, denied};
 use antiphon_core::{Endpoint, GatewayId, RegionId};
 use antiphon_identity::key_of;
+use antiphon_wire::wildcard::matches_ignoring_case;
 use anyhow::anyhow;
 
 use crate::{
@@ -47,6 +48,27 @@ impl Join {
         })
     }
 
+    /// Returns the regions that are members, with their descriptions.
+    pub(crate) fn members(&self) -> impl Iterator<Item = (&RegionId, &Description)> {
+        let list = &self.list;
+        list.regions().filter_map(|region| Some((region, list.member_description(region)?)))
+    }
+
+    /// Returns the region whose gateways include this host.
+    pub(crate) fn region_of(&self, host: &str) -> Option<&RegionId> {
+        self.members().find(|(_, description)| has_host(description, host)).map(|(name, _)| name)
+    }
+
+    /// Returns the listed gateway on a host of a region.
+    pub(crate) fn gateway_on(
+        &self,
+        region: &RegionId,
+        host: &str,
+    ) -> Option<(&GatewayId, &ListedGateway)> {
+        let mut gateways = self.list.member_description(region)?.gateways.iter();
+        gateways.find(|(_, listed)| listed.host.as_deref() == Some(host))
+    }
+
     /// Returns the addresses of a hub's gateways.
     pub(crate) fn addresses(&self, hub: &RegionId) -> Result<Vec<Endpoint>, Failure> {
         let gateways =
@@ -84,4 +106,9 @@ impl Join {
         }
         Ok(description.gateways.get(gateway))
     }
+}
+
+/// Returns true if a region's description admits certificates with this name.
+pub(crate) fn has_host(description: &Description, host: &str) -> bool {
+    description.host_names().any(|name| matches_ignoring_case(name, host))
 }

@@ -1,4 +1,4 @@
-//! `--peer`: the values of a gateway on a machine that runs Choria's broker.
+//! The values of a gateway on a machine that runs Choria's broker.
 
 use std::net::SocketAddr;
 
@@ -8,6 +8,7 @@ use toml_edit::DocumentMut;
 
 use super::{
     choria::Choria,
+    join::Join,
     listen,
     peer_ca::{self, PeerCa},
     site::Site,
@@ -51,6 +52,7 @@ impl Peering {
         args: &Args,
         folder: &Folder,
         installed: Option<(Record, &DocumentMut)>,
+        join: Option<&Join>,
         notes: &mut Notes,
     ) -> Result<Self, Failure> {
         let removal = match &installed {
@@ -65,11 +67,14 @@ impl Peering {
         let is_set_by_hand =
             installed.as_ref().is_some_and(|(_, document)| teams::are_separate(document));
         let previous = installed.map(|(last, _)| last);
-        let region = region(args, previous.as_ref())?;
+        let named_region = region(args, previous.as_ref())?;
+        if named_region.is_none() && join.is_none() {
+            return Err(stop("missing: --region NAME, a name of your choice for this data centre"));
+        }
         let mut options = previous.as_ref().map(|last| last.options.clone()).unwrap_or_default();
         options.remove(&removal);
         options.apply(args)?;
-        options.check_peers(&region)?;
+        named_region.iter().try_for_each(|region| options.check_peers(region))?;
 
         let choria = Choria::read(&options)?;
         if previous.is_none() && options.servers.is_none() {
@@ -78,10 +83,23 @@ impl Peering {
         let known = previous.as_ref().map(|last| last.certnames.clone()).unwrap_or_default();
         let site = Box::pin(Site::find(choria, &options, &known, notes)).await?;
         require_other_hosts(&site, &options, &removal)?;
+        let listed_region = join.and_then(|join| join.region_of(&site.host)).cloned();
+        let region = named_region.or(listed_region).ok_or_else(|| {
+            stop(format_args!(
+                "--join: no member of the list has the host {}: add it with antiphon region update \
+                 REGION --certificate {}, and export the list again",
+                site.host,
+                site.sources.certificate.display()
+            ))
+        })?;
+        if let (Some(join), None) = (join, &previous) {
+            follow_list(&mut options, join, &region, &site.host);
+        }
 
         // The name stays when siblings come and go, because the gateway's state is stored under it.
         let named = options.gateway.as_ref().or(previous.as_ref().map(|last| &last.gateway));
-        let gateway = named.cloned().map_or_else(|| gateway_name(&region, &site), Ok)?;
+        let gateway =
+            named.cloned().map_or_else(|| gateway_name(&region, &site.host, &site), Ok)?;
         let advertise = match options.advertise.clone() {
             Some(address) => address,
             None => args::address(&site.host, LINK_PORT).map_err(stop)?,
@@ -222,29 +240,41 @@ fn require_other_hosts(site: &Site, options: &Options, removal: &Removal) -> Res
     }
 }
 
-fn region(args: &Args, previous: Option<&Record>) -> Result<RegionId, Failure> {
+/// Takes the names and the address of a new gateway from the list, unless options give them.
+fn follow_list(options: &mut Options, join: &Join, region: &RegionId, host: &str) {
+    options.fabric.get_or_insert_with(|| join.list.fabric_name().clone());
+    if let Some((gateway, listed)) = join.gateway_on(region, host) {
+        options.gateway.get_or_insert_with(|| gateway.clone());
+        options.advertise = options.advertise.take().or_else(|| listed.address.clone());
+    }
+}
+
+/// Returns the region that an option or the last run has named.
+fn region(args: &Args, previous: Option<&Record>) -> Result<Option<RegionId>, Failure> {
     match (args.region.as_ref(), previous.map(|last| &last.region)) {
         (Some(given), Some(installed)) if given != installed => Err(stop(format_args!(
             "--region {given}: this machine is a gateway of {installed}: to start again without the \
              earlier options and edits, add --force"
         ))),
-        (Some(region), _) | (None, Some(region)) => Ok(region.clone()),
-        (None, None) => {
-            Err(stop("missing: --region NAME, a name of your choice for this data centre"))
-        }
+        (given, installed) => Ok(given.or(installed).cloned()),
     }
 }
 
 /// Returns a name that is unique in the fabric. It begins with the region, because the brokers of
 /// different regions often have the same short host name.
-fn gateway_name(region: &RegionId, site: &Site) -> Result<GatewayId, Failure> {
+pub(crate) fn gateway_name(
+    region: &RegionId,
+    host: &str,
+    site: &Site,
+) -> Result<GatewayId, Failure> {
     let prefix = format!("{region}-");
     let short = |host: &str| {
         let label = host.split('.').next().unwrap_or(host);
         label.strip_prefix(&prefix).unwrap_or(label).to_owned()
     };
-    let is_taken = site.siblings.iter().any(|sibling| short(sibling) == short(&site.host));
-    let name = if is_taken { site.host.replace('.', "-") } else { short(&site.host) };
+    let is_taken =
+        site.hosts().into_iter().any(|other| other != host && short(other) == short(host));
+    let name = if is_taken { host.replace('.', "-") } else { short(host) };
     format!("{prefix}{name}").parse::<GatewayId>().map_err(|error| {
         stop(format_args!(
             "cannot name the gateway after its host: {error}: give --gateway {region}-1"

@@ -171,7 +171,7 @@ fn host(own: &Credentials, options: &Options, notes: &mut Notes) -> Result<Strin
 
 /// Returns the monitoring ports that the gateway can reach. If they listen only on loopback, that is
 /// the one of this machine, and the siblings read the others.
-fn monitors(
+pub(super) fn monitors(
     choria: &Choria,
     host: &str,
     siblings: &BTreeSet<String>,

@@ -16,6 +16,8 @@ use crate::{
 
 /// The number of regions, including this one, from which transit has an effect.
 const TRANSIT_REGIONS_MIN: usize = 3;
+const BEHIND_FIREWALL: &str = "No connection from other regions has to come in, because this gateway \
+    opens all links itself. Other regions behind firewalls are reached through a region with transit.";
 const FEDERATION_BROKER: &str = "This machine runs a Federation Broker, which keeps serving federated \
     clients. Halts and policies do not apply to their requests: see docs/migrate.md";
 
@@ -33,6 +35,9 @@ pub(crate) fn consequences(plan: &Plan<'_>, config: &Config, edits: &[KeyChange]
     let mut paragraphs = Vec::new();
     if is_new(&["export", "observe", "policy"]) || regions != regions_before && !plan.has_list() {
         paragraphs.push(reach(plan, config));
+    }
+    if is_new(&["link.reach"]) && !config.reach.is_all() && !config.is_site {
+        paragraphs.push(BEHIND_FIREWALL.to_owned());
     }
     // Transit has no effect until there are two other regions.
     let may_carry = regions >= TRANSIT_REGIONS_MIN || plan.has_list() || plan.peering.is_none();

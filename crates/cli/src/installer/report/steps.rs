@@ -144,6 +144,9 @@ impl<'a> Steps<'a> {
             {
                 text += &format!("\nOn {}, add: --advertise {address}", address.host());
             }
+            if links.iter().any(|link| link.failure() == Some(DialCause::Unreachable)) {
+                text += "\nIf no connection may come in there, add: --behind-firewall";
+            }
             text
         });
         steps.collect()
