@@ -15,6 +15,10 @@ test-choria-cluster: program ## test: Cut the power of one of three Choria broke
 	.ci/debian-packages ip openssl puppet && $(WITH_CHORIA) && export DEB_COMPRESS="-Zgzip -z1" \
 	  && package="$$(deploy/debian/build "$(PROGRAM)" target/deb/cluster)" && tests/choria/cluster "$$package"
 
+test-choria-layout: program ## test: Convert, extend and rebuild a fabric with a hub and firewalls, with Choria's own programs (root)
+	.ci/debian-packages ip openssl puppet && $(WITH_CHORIA) && export DEB_COMPRESS="-Zgzip -z1" \
+	  && package="$$(deploy/debian/build "$(PROGRAM)" target/deb/layout)" && tests/choria/layout "$$package"
+
 test-choria-smoke: program ## test: Run one short test with Choria's own programs
 	$(WITH_NATS) && $(WITH_CHORIA) && RATE=20 $(IGNORED) real::choria::smoke::
 

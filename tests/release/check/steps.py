@@ -86,6 +86,7 @@ GATE = [
     Step("soak-real", Kind.NEEDS_QUIET, WORKSPACE, RUST_FABRIC),
     Step("test-buckets", Kind.NEEDS_QUIET, WORKSPACE | {Area.SIM_TESTS}, (*RUST_FABRIC, SIMULATIONS)),
     Step("test-choria-cluster", Kind.NEEDS_QUIET, MACHINES | {Area.CHORIA}, (PACKAGE_PROGRAM, CHORIA), packs=True),
+    Step("test-choria-layout", Kind.NEEDS_QUIET, MACHINES | {Area.CHORIA}, (PACKAGE_PROGRAM, CHORIA), packs=True),
     Step("test-choria", Kind.NEEDS_QUIET, WORKSPACE | MACHINES | {Area.CHORIA}, (*RUST_FABRIC, CHORIA), packs=True),
     Step("test-predictions", Kind.NEEDS_QUIET, {Area.NETWORK}, FABRIC),
     Step("soak-vault", Kind.NEEDS_QUIET, {Area.VAULT, Area.HARNESS}, RUST_FABRIC),
