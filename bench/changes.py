@@ -4,6 +4,7 @@ Our commands and Choria's client run in turn. Choria's also runs over NATS gatew
 
 import asyncio
 import itertools
+import resource
 import statistics
 import sys
 from collections.abc import Awaitable, Callable
@@ -119,7 +120,7 @@ def columns_of(fabric: Fabric, user: User, choria: Path | None, is_listed: bool)
     """Returns the commands in the order of the table."""
     names = [name for nodes in fabric.nodes for name in nodes.names]
     (fabric.folder / "list").write_text("\n".join(names))
-    (fabric.folder / "freeze.yaml").write_text(PLAYBOOK % ("file: list" if is_listed else "agents: [puppet]"))
+    (fabric.folder / "freeze.yaml").write_text(PLAYBOOK % ("list: list" if is_listed else "agents: [puppet]"))
     patience = f"--discovery-timeout {DISCOVERY_TIMEOUT}" if len(names) > SMALL else ""
     options = "--nodes list" if is_listed else patience
     jobs = (f"freeze-{is_listed}-{number}".lower() for number in itertools.count())
@@ -178,10 +179,14 @@ async def measure_rows(programs: Programs, choria: Path | None, setup: Setup, ro
 
 async def measure_changes(programs: Programs, choria: Path | None, rounds: int, title: str) -> None:
     """Prints the rows whose titles contain this text."""
+    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
     print("| seconds | query | change | `--job` | step | Choria's client | over NATS gateways | missed goals |")
     print("|---|--:|--:|--:|--:|--:|--:|---|")
     for nodes, delay in itertools.product(FLEETS, DELAYS):
         name = f"{nodes:,} nodes, {delay} ms"
         if title in name:
-            setup = Setup(name, (1, 1), (0, nodes), shared=min(500, nodes // 20), round_trip=delay / 500)
+            # A discovery ends early only if each node has its own connection, and a broker has few enough.
+            shared = 1 if nodes <= SMALL else 500
+            setup = Setup(name, (1, 1), (0, nodes), shared=shared, round_trip=delay / 500)
             await measure_rows(programs, choria, setup, rounds)
