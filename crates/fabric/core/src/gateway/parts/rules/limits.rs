@@ -32,8 +32,9 @@ impl Rules {
         view: FabricView<'_>,
     ) {
         let Some(rate) = rate_for_us(region, view) else { return };
-        // The region does not charge what it refuses.
-        if self.usage_of(region, rate, view).used < rate.burst {
+        // The region does not charge what it refuses. Its bucket is ahead of the copy, and may have room already.
+        let used = self.outflow.used(region.as_str(), rate, view.now.mono + 2 * JITTER);
+        if used.div_ceil(sharers(view)) < rate.burst {
             let cost = messages.saturating_mul(sharers(view).into());
             self.outflow.spend(region.as_str(), rate, cost, view.now.mono + JITTER);
         }
