@@ -32,8 +32,8 @@ pub(crate) struct RouteWatch<'a> {
     lost: BTreeSet<String>,
     /// The regions among these that the user does not know of yet.
     unreported: Vec<String>,
-    /// The regions that had a route when the action began. A node that has never replied may be in any of them.
-    seen_open: BTreeSet<String>,
+    /// The regions from which earlier groups have replied. Nodes that have never replied are likely to be there too.
+    replying: BTreeSet<String>,
 }
 
 impl<'a> RouteWatch<'a> {
@@ -44,13 +44,20 @@ impl<'a> RouteWatch<'a> {
             action,
             lost: BTreeSet::new(),
             unreported: Vec::new(),
-            seen_open: BTreeSet::new(),
+            replying: BTreeSet::new(),
         }
     }
 
-    /// Notes regions to which there was a route when the action began.
-    pub(super) fn note_open(&mut self, regions: &BTreeSet<String>) {
-        self.seen_open.extend(regions.iter().cloned());
+    /// Notes the regions of the nodes that have replied, and removes these from `asked`.
+    pub(super) fn note_replies(&mut self, asked: &mut Vec<Identity>, client: &Client) {
+        asked.retain(|node| match client.regions.origin_of(node.as_str()) {
+            ReplyOrigin::Own => false,
+            ReplyOrigin::Other(region) => {
+                self.replying.insert(region);
+                false
+            }
+            ReplyOrigin::Unknown => true,
+        });
     }
 
     /// Removes the nodes to whose regions there is no route, and returns them. Adds late replies to `deferred`.
@@ -65,7 +72,7 @@ impl<'a> RouteWatch<'a> {
         let mut regions: BTreeSet<String> = known.into_iter().map(str::to_owned).collect();
         if nodes.iter().any(|node| client.regions.origin_of(node.as_str()) == ReplyOrigin::Unknown)
         {
-            regions.extend(self.seen_open.iter().cloned());
+            regions.extend(self.replying.iter().cloned());
         }
         let end = Instant::now() + RETURN_WAIT;
         let mut lost = self.without_route(&regions, client, deferred).await?;
@@ -84,7 +91,7 @@ impl<'a> RouteWatch<'a> {
         match client.regions.origin_of(node.as_str()) {
             ReplyOrigin::Own => false,
             ReplyOrigin::Other(region) => self.lost.contains(&region),
-            ReplyOrigin::Unknown => !self.lost.is_disjoint(&self.seen_open),
+            ReplyOrigin::Unknown => !self.lost.is_disjoint(&self.replying),
         }
     }
 
