@@ -44,6 +44,11 @@ impl Leftovers {
         self.waiting == Some(Waiting::Missed)
     }
 
+    /// Returns true if a later run may still reach a node.
+    pub(super) fn has_waiting_nodes(self) -> bool {
+        self.waiting.is_some()
+    }
+
     pub(super) fn may_not_match(self) -> bool {
         self.waiting == Some(Waiting::MayNotMatch)
     }

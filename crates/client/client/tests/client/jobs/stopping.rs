@@ -167,3 +167,17 @@ async fn job_that_stop_at_has_made_wait_continues_with_it() {
     let plain = site.run_with_options("req puppet runonce --run-timeout 5m").await;
     assert_refused(&plain, 64, "--wait");
 }
+
+#[tokio::test(start_paused = true)]
+async fn terminal_advises_a_retry_instead_of_spreading_the_failure() {
+    for job in ["", "--job change"] {
+        let (site, _us) = Site::with_puppet().await;
+        for node in super::waiting::NODES {
+            crate::puppet_nodes::with(node, |node| node.is_broken = true);
+        }
+
+        let ended = site.watch(&format!("req shell run command=x --batch 1 --np {job}")).await;
+
+        assert!(ended.err.contains("jobs retry") && !ended.err.contains("100%"), "{ended:#?}");
+    }
+}

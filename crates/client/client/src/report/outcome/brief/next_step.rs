@@ -16,7 +16,10 @@ const BEFORE_COMMAND: &str = ": antiphon ";
 /// Returns the lines of the step. There are none if nothing is left to do but to read the failure.
 pub(super) fn lines(ending: &Ending<'_>) -> Vec<String> {
     let for_job = match &ending.job {
-        JobUse::Run(run) if majority::has_stopped(run.job) => Some(majority::continuation(run.job)),
+        // Going on would spread the failure, so it is advised only if there is nothing to retry.
+        JobUse::Run(run) if majority::has_stopped(run.job) && !can_retry_failures(run.job) => {
+            Some(majority::continuation(run.job))
+        }
         JobUse::Run(run) if run.job.is_named_by_job_option() || ending.continues_troubled_job() => {
             for_named_job(run.job, ending).map(with_command_apart)
         }
@@ -39,13 +42,17 @@ pub(super) fn stored_name(job: &Job) -> Option<String> {
     job.path().and_then(name_of_stored).map(|name| name.to_string())
 }
 
+fn can_retry_failures(job: &Job) -> bool {
+    stored_name(job).is_some() && has_failures(job.progress())
+}
+
 fn for_named_job(job: &Job, ending: &Ending<'_>) -> Option<String> {
     let (name, progress) = (&stored_name(job)?, job.progress());
     if progress.hold.is_some() {
         return Some(format!("The job is held. {}", end_of_hold(name, progress)));
     }
     if let Some(leftovers) = lines::leftovers(job, ending) {
-        let rerun = if leftovers.has_missed_nodes() { "Rerun this command later. " } else { "" };
+        let rerun = if leftovers.has_waiting_nodes() { "Rerun this command later. " } else { "" };
         return Some(format!("{rerun}{}", leftovers.finishing_step(name)));
     }
     // A rerun alone skips the failed nodes. An interrupted run refuses a retry.
