@@ -76,7 +76,7 @@ impl Playbook {
             let advice = if script.shell == Shell::Local {
                 let variable = format!("INPUT_{}", name.to_uppercase());
                 format!(
-                    "give the step env: {{{variable}: \"${{{placeholder}}}\"}}, and let its script read \"${variable}\""
+                    "give the step env: {{{variable}: \"${{{placeholder}}}\"}}, and let its script read \"${variable}\" (sudo and containers must be told to pass it on)"
                 )
             } else {
                 QUOTES_ADVICE.to_owned()

@@ -101,7 +101,9 @@ impl Run {
         let judged = judged.unwrap_or_else(|| asking.judge(answer, &self.shown));
         self.board.answer(node, judged.failure.is_none());
         asking.disabled.extend(answer.is_disabled.then(|| node.into()));
-        if node != HERE && is_already_so_refusal(answer.status, &answer.message) {
+        // The reason for a disabled Puppet is free text, which may end like such a refusal.
+        let is_disabled = answer.is_disabled || answer.message.starts_with("Puppet is disabled");
+        if node != HERE && !is_disabled && is_already_so_refusal(answer.status, &answer.message) {
             asking.already_so.insert(node.into());
         }
         asking.enter(node, judged);
