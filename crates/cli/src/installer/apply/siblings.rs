@@ -35,9 +35,7 @@ pub(super) async fn ask(
     let addresses = config.standby.as_ref().map_or(&plan.siblings, |file| &file.siblings);
     let probed = links::probe(config, addresses.clone()).await;
     let accepting = probed.iter().filter(|failure| failure.is_none()).count();
-    let is_rejected = probed.iter().flatten().any(|failure| {
-        matches!(failure.cause, DialCause::OurNameRejected | DialCause::OurCaRejected)
-    });
+    let is_rejected = probed.iter().flatten().any(|failure| shows_a_gateway(failure.cause));
     let start = Instant::now();
     loop {
         let own = gateway.report().await?;
@@ -61,4 +59,22 @@ pub(super) async fn ask(
 fn is_running(sibling: &Target, Report { core, .. }: &Report) -> bool {
     core.links.iter().any(|link| link.gateway == sibling.gateway && link.state.is_up())
         || core.gateways.iter().any(|it| it.gateway == sibling.gateway && it.route.is_some())
+}
+
+/// Returns true if a gateway may run at an address, although a link to it has failed for this cause.
+fn shows_a_gateway(cause: DialCause) -> bool {
+    match cause {
+        DialCause::UnknownHost
+        | DialCause::NotListening
+        | DialCause::Unreachable
+        | DialCause::NotAGateway
+        | DialCause::FabricNames
+        | DialCause::OwnAddress => false,
+        DialCause::OtherCa
+        | DialCause::OtherName
+        | DialCause::OurCaRejected
+        | DialCause::OurNameRejected
+        | DialCause::RegionNames
+        | DialCause::Other => true,
+    }
 }

@@ -9,9 +9,10 @@ use toml_edit::value;
 use super::{Plan, parse_generated};
 use crate::{
     Failure,
-    identity::holder::check_dialable,
+    identity::holder::{LINK_PORT, check_dialable},
     installer::{
         Args,
+        args::address,
         copy::Sources,
         document::{get, list, set_in, texts},
         folder::{self, FileCopy, Role},
@@ -51,7 +52,7 @@ impl Plan<'_> {
         self.sources = None;
         self.follow_copies();
         if let Some(join) = &answers.join {
-            self.find_siblings(&join.list, &answers.region);
+            self.find_siblings(&join.list, &answers.region, LINK_PORT);
         }
         Ok(())
     }
@@ -148,10 +149,15 @@ impl Plan<'_> {
         }
     }
 
-    pub(super) fn find_siblings(&mut self, list: &RegionList, region: &RegionId) {
+    /// Notes the addresses of the region's other gateways. One behind a firewall is listed without an address, but
+    /// its siblings can dial its host at `port`.
+    pub(super) fn find_siblings(&mut self, list: &RegionList, region: &RegionId, port: u16) {
         let gateways =
             list.member_description(region).into_iter().flat_map(|region| &region.gateways);
         let others = gateways.filter(|(name, _)| !self.has_text(&["gateway"], name.as_str()));
-        self.siblings = others.filter_map(|(_, listed)| listed.address.clone()).collect();
+        let addresses = others.filter_map(|(_, listed)| {
+            listed.address.clone().or_else(|| address(listed.host.as_deref()?, port).ok())
+        });
+        self.siblings = addresses.collect();
     }
 }

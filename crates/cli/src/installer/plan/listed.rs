@@ -76,7 +76,7 @@ impl Plan<'_> {
             self.set_behind_firewall();
         }
         self.adopt_list(join)?;
-        self.find_siblings(&join.list, region);
+        self.find_siblings(&join.list, region, peering.advertise.port());
         let mut seeds = args.seed.clone();
         if !args.hub.is_empty() {
             set_in(&mut self.document, "link", "site", &value(true));
