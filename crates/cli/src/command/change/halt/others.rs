@@ -28,7 +28,13 @@ pub(super) fn notes(given: &OrderGiven, ours: &OrderView, known: &[OrderView]) -
     if given.terms == OrderTerms::NoShorten {
         lines.push(format!("in force: {}", name_halt(&ours.region, &ours.order)));
         let lasts = ours.order.until.saturating_sub(ours.order.made);
-        if given.lasts.is_some_and(|given| lasts > given) || ours.order.reason != given.reason {
+        let has_kept_earlier = ours.order.reason != given.reason;
+        let replaced = ours.replaced.iter().find(|old| old.order.reason != given.reason);
+        if !has_kept_earlier && let Some(old) = replaced {
+            lines.push(format!("this replaces {}", name_halt(&ours.region, &old.order)));
+        }
+        if given.lasts.is_some_and(|given| lasts > given) || has_kept_earlier || replaced.is_some()
+        {
             lines.push(SHARED.to_owned());
         }
     } else {

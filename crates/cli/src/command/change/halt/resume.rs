@@ -66,7 +66,9 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
     let orders = known.as_ref().map(|known| &known.content).or(core.map(|core| &core.orders));
     let is_concerned = |halt: &&OrderView| match &subject {
         Some(stop) => blocks(halt, stop),
-        None if args.issued_by.is_some() => subjects.iter().any(|stop| blocks(halt, stop)),
+        None if args.issued_by.is_some() && !subjects.is_empty() => {
+            subjects.iter().any(|stop| blocks(halt, stop))
+        }
         None => halt.holds && halt.order.stop.is_halt(),
     };
     let remaining: Vec<_> = orders.into_iter().flatten().filter(is_concerned).collect();
