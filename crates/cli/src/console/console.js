@@ -201,4 +201,8 @@ document.addEventListener("input", (event) => {
 
 addEventListener("popstate", () => go(location.pathname + location.search, "popstate"));
 setTimeout(poll, PERIOD);
-setInterval(() => Date.now() - updated > OLD_AFTER && markOld(), PERIOD);
+setInterval(() => !document.hidden && Date.now() - updated > OLD_AFTER && markOld(), PERIOD);
+// A hidden page does not poll, so it needs time for a poll when it is shown again.
+document.addEventListener("visibilitychange", () => {
+  updated = Math.max(updated, Date.now() - OLD_AFTER + 2 * PERIOD);
+});

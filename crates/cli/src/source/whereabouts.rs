@@ -198,7 +198,15 @@ impl Whereabouts {
             Presence::Connected => {
                 self.connected().find_map(|entry| self.obstacle(entry, collective, explanation))
             }
-            Presence::Offline => None,
+            Presence::Offline => {
+                let mut regions = self.entries.iter().map(|entry| &entry.region);
+                regions.find(|region| !self.is_exported(region, collective)).map(|region| {
+                    format!(
+                        "its region {region} does not export the collective {collective}, so the \
+                         node may be connected in it"
+                    )
+                })
+            }
             Presence::Absent => {
                 let hiding = self.searched.iter().filter(|it| !self.is_exported(it, collective));
                 names(hiding).map(|regions| {

@@ -63,7 +63,13 @@ impl Misses {
             }
         }
         let mut misses = Self::default();
-        for ([clients, nodes], history) in pairs {
+        for ([clients, nodes], mut history) in pairs {
+            // A fault that lets some requests pass may only have paused when the clients stopped.
+            if let Some(last) = history.periods.last_mut()
+                && last.missed < last.requests
+            {
+                last.until.take_if(|until| history.last_asked < *until + PAUSE_MAX);
+            }
             misses.periods.extend(history.periods);
             let asked = misses.last_asked.entry(clients.clone()).or_default();
             asked.insert(nodes.clone(), history.last_asked);

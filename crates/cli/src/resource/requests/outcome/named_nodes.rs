@@ -27,7 +27,10 @@ impl Outcome {
                 region.harmless = region.problems.extract_if(.., |it| is_unreached(it)).collect();
             }
         }
-        let silent = request.for_other_regions.saturating_sub(self.answers());
+        let problems = self.regions.values().flat_map(|region| &region.problems);
+        let lost = problems.filter(|it| matches!(it.kind, ProblemKind::Answer));
+        let replies = self.answers().saturating_add(lost.map(|it| it.count).total());
+        let silent = request.for_other_regions.saturating_sub(replies);
         let is_delivered = request.sent.iter().any(|sent| sent.tally.delivered > 0);
         if silent > 0 && is_delivered && merged.age >= LATE {
             let kind = ProblemKind::NoReplyOf(self.named);
