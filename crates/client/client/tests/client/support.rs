@@ -1,5 +1,7 @@
 //! An in-memory broker, scripted nodes, and a client connected to them.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -312,8 +314,17 @@ pub(crate) async fn until(
 /// Shared by all nodes, because compiling the patterns takes longer than verifying a request.
 static CALLERS: LazyLock<CallerLists> = LazyLock::new(CallerLists::default);
 
+thread_local! {
+    /// The contents and signatures that have passed. Up to a hundred nodes get each, and verifying takes long.
+    static VERIFIED: RefCell<BTreeSet<(Bytes, Option<Bytes>)>> = RefCell::default();
+}
+
 /// Verifies a request as a real node does. The client is defective if this fails.
 fn verify(request: &Request) {
+    let proof = (request.proof.signed.clone(), request.proof.signature.clone());
+    if !VERIFIED.with_borrow_mut(|verified| verified.insert(proof)) {
+        return;
+    }
     request.check_schema().unwrap();
     let Credentials::X509 { pubcert } = &request.proof.credentials else { return };
     let trust = TrustBundle::from_file(&vectors().join("keys/ca.pem")).unwrap();

@@ -2,10 +2,10 @@
 
 use antiphon_client::config::{Profile, Source};
 
-use super::{JOB, Site, assert_ends};
+use super::{JOB, Site, Us, assert_ends};
 use crate::config::Files;
 use crate::sources::{PuppetDb, client};
-use crate::support::{Command, Ended, config, run_in};
+use crate::support::{Command, Ended, config, good, run_in};
 
 const EU: &str = r#"[{"certname":"a"}]"#;
 const US: &str = r#"[{"certname":"b.far.us"}]"#;
@@ -58,7 +58,8 @@ async fn only_changes_and_strict_commands_for_all_nodes_need_every_region() {
 
 #[tokio::test]
 async fn region_without_the_agent_needs_no_puppetdb() {
-    let (site, _us) = Site::listed(&["a", "lean.far.us"]).await;
+    let (site, _us) =
+        Site::with_us(Us::Disconnected(0), &[("a", good), ("lean.far.us", good)]).await;
 
     let ended = run(&site, JOB, &[EU]).await;
 
