@@ -51,6 +51,7 @@ impl Question {
 
 /// A message from a gateway to a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "an answer is matched at once, and never stored")]
 pub enum Answer {
     /// The answer to [`Question::Reach`].
     Reach(ReachAnswer),

@@ -284,7 +284,7 @@ impl RunPlaybookArgs {
         let inputs = prepared.inputs;
         let tasks = prepared.tasks;
         let run = Running { playbook: prepared.playbook, folder, begun, inputs, tasks, job };
-        let exit = run.drive(session, &mut screen, |_| vec![Event::Started]).await;
+        let exit = Box::pin(run.drive(session, &mut screen, |_| vec![Event::Started])).await;
         drop(lock);
         exit
     }

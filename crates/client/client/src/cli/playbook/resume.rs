@@ -210,7 +210,7 @@ impl ResumeArgs {
                 vec![Event::ResumedToUndo { published: taken.published, decision }]
             }
         });
-        let exit = exit.await;
+        let exit = Box::pin(exit).await;
         if has_ended {
             finish::note_undo(&omitted, environment);
         }

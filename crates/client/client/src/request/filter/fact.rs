@@ -71,9 +71,9 @@ pub struct RegexError {
     "a fact filter does not expand the * in {value:?}; for a pattern, write {pattern}, and for a literal star, {literal}"
 )]
 pub struct WildcardError {
-    value: String,
-    pattern: String,
-    literal: String,
+    value: Box<str>,
+    pattern: Box<str>,
+    literal: Box<str>,
 }
 
 /// Refuses a star that nodes would take literally. With `!=`, the condition would then hold on all of them.
@@ -86,9 +86,9 @@ pub(crate) fn check_wildcard(
     let operator = if operator == "==" { "=" } else { operator };
     let literal = regex::escape(value);
     Err(WildcardError {
-        value: value.clone(),
-        pattern: format!("{fact}{operator}/^{}$/", literal.replace(r"\*", ".*")),
-        literal: format!("{fact}{operator}/^{literal}$/"),
+        value: value.as_str().into(),
+        pattern: format!("{fact}{operator}/^{}$/", literal.replace(r"\*", ".*")).into(),
+        literal: format!("{fact}{operator}/^{literal}$/").into(),
     })
 }
 
