@@ -25,8 +25,6 @@ DELAYS = [0, 40, 150]
 RIVAL = 50
 # The largest fleet that answers a discovery within the default timeout.
 SMALL = 2_000
-# The seconds for a discovery in a larger one.
-DISCOVERY_TIMEOUT = 5
 # The seconds that our change may take beside two round trips, before it is compared with our query.
 ALLOWANCE = 0.2
 STATE = {"status": "stopped", "enabled": True, "applying": False, "idling": False, "daemon_present": False}
@@ -116,19 +114,22 @@ class Column:
         return (f"{self.median():.2f}" if self.seconds else "-") + counted
 
 
+def discovery_timeout(setup: Setup) -> int:
+    return 2 if sum(setup.nodes) <= SMALL else 5
+
+
 def columns_of(fabric: Fabric, user: User, choria: Path | None, is_listed: bool) -> list[Column]:
     """Returns the commands in the order of the table."""
     names = [name for nodes in fabric.nodes for name in nodes.names]
     (fabric.folder / "list").write_text("\n".join(names))
     (fabric.folder / "freeze.yaml").write_text(PLAYBOOK % ("list: list" if is_listed else "agents: [puppet]"))
-    patience = f"--discovery-timeout {DISCOVERY_TIMEOUT}" if len(names) > SMALL else ""
-    options = "--nodes list" if is_listed else patience
+    options = "--nodes list" if is_listed else f"--discovery-timeout {discovery_timeout(fabric.setup)}"
     jobs = (f"freeze-{is_listed}-{number}".lower() for number in itertools.count())
     columns = [
         Column(partial(user.start, f"req puppet status --senders {options}")),
         Column(partial(user.start, f"{DISABLE} {options}")),
         Column(lambda: user.start(f"{DISABLE} {options} --job {next(jobs)}")),
-        Column(partial(user.start, f"playbook run freeze.yaml {patience}"), prints_names=False),
+        Column(partial(user.start, "playbook run freeze.yaml"), prints_names=False),
     ]
     if choria:
         ports = (BROKERS, BROKERS + RIVAL)
@@ -164,6 +165,9 @@ async def until_reached(column: Column) -> None:
 async def measure_rows(programs: Programs, choria: Path | None, setup: Setup, rounds: int) -> None:
     agents = Agents()
     async with running(programs, setup, 0) as (fabric, user):
+        # A playbook has no option for it.
+        with (fabric.folder / "bob.toml").open("a") as config:
+            config.write(f'discovery.timeout = "{discovery_timeout(setup)}s"\n')
         for nodes in fabric.nodes + (start_nats_gateways(fabric) if choria else []):
             nodes.reply = agents.reply
         for is_listed in (False, True):

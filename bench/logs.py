@@ -24,14 +24,14 @@ COUNTERS = {"changed_resources": 0, "failed_resources": 0, "out_of_sync_resource
 SUMMARY = {
     "version": {"config": RAN_AT - 5, "puppet": "8.10.0"},
     "resources": {"changed": 0, "failed": 0, "out_of_sync": 0, "total": 400},
-    "time": {"total": 5.0, "config_retrieval": 1.0, "last_run": RAN_AT},
+    "time": {"total": 5.0, "config_retrieval": 1.0, "catalog_application": 3.0, "last_run": RAN_AT},
     "events": {"failure": 0, "success": 0, "total": 0},
 }
 
 
 def body(lines: int) -> str:
     """Returns the summary of a run without changes, with a log of so many lines."""
-    logs = [{"time_utc": RAN_AT, "level": "notice", "source": "Puppet", "msg": filler(LINE_BYTES)}] * lines
+    logs = [{"time": RAN_AT, "level": "notice", "source": "Puppet", "msg": filler(LINE_BYTES)}] * lines
     data = {**COUNTERS, "lastrun": RAN_AT, "since_lastrun": 60, "total_time": 5.0, "summary": SUMMARY, "logs": logs}
     return compact({"action": "last_run_summary", "statuscode": 0, "statusmsg": "OK", "data": data})
 
@@ -57,6 +57,8 @@ def cost_of(user: User) -> tuple[float, float]:
     text = output.read_text()
     if process.returncode != 0 or f"processing {NODES} / {NODES} hosts" not in text or "unconfirmed" in text:
         raise Failure(f"a summary or a log is missing: {text[-600:]}")
+    if "unchanged" not in text:
+        raise Failure(f"the runs do not count as successful, so their logs may not be fetched: {text[-600:]}")
     return time.monotonic() - began, usage.ru_maxrss / 1000
 
 
