@@ -7,7 +7,7 @@ import signal
 
 from .fleet import MOVER, Fleet
 from .halts import Halts
-from .layout import ALL, GATEWAYS
+from .layout import ALL, GATEWAYS, region_of
 from .plan import Fault
 from .report import now, say
 from .sickness import Sickness
