@@ -13,8 +13,7 @@ from functools import partial
 from pathlib import Path
 
 from fleet import BROKERS, LINKS
-from last_answer import DELAY, PONG, RELAYS, SETTLING, Fabric, Nodes, Request, Setup, ask_with_choria, running
-from lines.choria import compact
+from last_answer import PONG, SETTLING, Fabric, Nodes, Request, Setup, ask_with_choria, running, success
 from lines.site import Failure, Programs
 from reach import Ended, User
 
@@ -28,10 +27,9 @@ SMALL = 2_000
 # The seconds that our change may take beside two round trips, before it is compared with our query.
 ALLOWANCE = 0.2
 STATE = {"status": "stopped", "enabled": True, "applying": False, "idling": False, "daemon_present": False}
-REPLIES = {
-    "status": {**STATE, "lastrun": 1798871558, "since_lastrun": 60, "disable_message": "", "message": "stopped"},
-    "disable": {"status": "Succesfully locked the Puppet agent: freeze", "enabled": False},
-}
+LAST_RUN = {"lastrun": 1798871558, "since_lastrun": 60}
+STATUS = success("status", {**STATE, **LAST_RUN, "disable_message": "", "message": "stopped"})
+DISABLED = success("disable", {"status": "Succesfully locked the Puppet agent: freeze", "enabled": False})
 PLAYBOOK = """playbook: 1
 name: freeze
 nodes:
@@ -47,22 +45,18 @@ class Agents:
 
     def __init__(self) -> None:
         self.acted: list[str] = []
-        self.bodies = {
-            action: compact({"action": action, "statuscode": 0, "statusmsg": "OK", "data": data})
-            for action, data in REPLIES.items()
-        }
 
     def reply(self, request: Request) -> str:
         if request.agent != "puppet":
             return PONG
         self.acted.append(request.node)
-        return self.bodies["disable" if '"disable"' in request.message else "status"]
+        return DISABLED if '"disable"' in request.message else STATUS
 
 
 def start_nats_gateways(fabric: Fabric) -> list[Nodes]:
     """Starts two more servers, which NATS gateways join, and returns nodes like the fabric's on the second."""
     for own, other in itertools.permutations((RIVAL, RIVAL + 1)):
-        dialled = RELAYS if fabric.setup.round_trip else LINKS
+        dialled = fabric.delay_link(f"nats-{own}", own)
         (fabric.folder / f"nats-{own}.conf").write_text(f"""listen: 127.0.0.1:{BROKERS + own}
 tls {{ cert_file: choria.pem, key_file: key.pem }}
 allow_non_tls: true
@@ -75,9 +69,6 @@ gateway {{
 }}
 """)
         fabric.brokers.append(fabric.spawn(f"nats-{own}", fabric.programs.nats_server, "--config", f"nats-{own}.conf"))
-        if fabric.setup.round_trip:
-            arguments = map(str, (RELAYS + own, LINKS + own, fabric.setup.round_trip / 2))
-            fabric.relays.append(fabric.spawn(f"nats-{own}-relay", sys.executable, DELAY, *arguments))
     nodes = [Nodes(own.names, own.agents) for own in fabric.nodes]
     fabric.tasks += [asyncio.create_task(group.serve(BROKERS + RIVAL + 1)) for group in nodes]
     return nodes

@@ -9,26 +9,19 @@ import statistics
 import subprocess
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 
-from last_answer import Fabric, Request, Setup, running
+from last_answer import Fabric, Request, Setup, running, success
 from lines.choria import compact
 from lines.namespace import missing_requirement
 from lines.site import Failure, Programs
-from reach import User
+from reach import Measured, User
 from sites import isolate
 
 OPENSSL = "req package status package=openssl"
 PUPPET = "req puppet status"
 # The width and height of the terminal.
 COLUMNS, LINES = 80, 24
-
-
-@dataclass(frozen=True)
-class Cost:
-    seconds: float
-    megabytes: float
 
 
 def usual_reply(request: Request) -> str:
@@ -41,7 +34,7 @@ def usual_reply(request: Request) -> str:
         version = "3.0.7-27.el9" if number % 5 == 0 else "3.0.15-1~deb12u1"
         if region == "s2" and number % 5 > 1:
             version = "3.0.11-1~deb12u2"
-        return success(package("3.0.9-1" if (region, number) == ("hub", 7) else version))
+        return success("status", package("3.0.9-1" if (region, number) == ("hub", 7) else version))
     lock = ""
     if region == "s1" and 20 <= number < 40:
         lock = "INC-4711 database migration"
@@ -49,21 +42,17 @@ def usual_reply(request: Request) -> str:
         lock = "Disabled via MCollective by choria=alice.mcollective at 2027-01-02 06:33"
     state = {"status": "disabled" if lock else "stopped", "enabled": not lock, "disable_message": lock}
     times = {"lastrun": 1798871558 - number, "since_lastrun": number, "message": f"last run {number} seconds ago"}
-    return success({**state, **times, "applying": False, "idling": False, "daemon_present": False})
+    return success("status", {**state, **times, "applying": False, "idling": False, "daemon_present": False})
 
 
 def own_reply(request: Request) -> str:
     """Returns a reply that no other node has."""
-    return success(package(f"1.0-{request.node.removesuffix('.example.net')}"))
+    return success("status", package(f"1.0-{request.node.removesuffix('.example.net')}"))
 
 
 def package(version: str) -> dict[str, object]:
     unset = dict.fromkeys(["arch", "epoch", "output", "release", "version"])
     return {"ensure": version, "name": "openssl", "provider": "apt", "status": "installed", **unset}
-
-
-def success(data: dict[str, object]) -> str:
-    return compact({"action": "status", "statuscode": 0, "statusmsg": "OK", "data": data})
 
 
 def setup(nodes: int) -> Setup:
@@ -76,20 +65,11 @@ def set_replies(fabric: Fabric, reply: Callable[[Request], str]) -> None:
         nodes.reply = reply
 
 
-def cost_of(user: User, line: str, nodes: int) -> Cost:
-    """Runs a command whose output goes to a file, and returns its CPU time and its peak memory."""
-    output = user.folder / "output"
-    words = [str(user.program), *line.split(), "--config", "bob.toml", "--discovery-timeout", "4", "--timeout", "120"]
-    with output.open("w") as file:
-        environment = {"HOME": str(user.folder)}
-        process = subprocess.Popen(
-            words, cwd=user.folder, env=environment, stdin=subprocess.DEVNULL, stdout=file, stderr=file
-        )
-        _, status, usage = os.wait4(process.pid, 0)
-        process.returncode = os.waitstatus_to_exitcode(status)
-    if f"processing {nodes} / {nodes} hosts" not in (text := output.read_text()):
-        raise Failure(f"{line}: not all nodes have replied: {text[-600:]}")
-    return Cost(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1000)
+def cost_of(user: User, line: str, nodes: int) -> Measured:
+    cost = user.measure(f"{line} --discovery-timeout 4 --timeout 120")
+    if f"processing {nodes} / {nodes} hosts" not in cost.output:
+        raise Failure(f"{line}: not all nodes have replied: {cost.output[-600:]}")
+    return cost
 
 
 async def measure(programs: Programs, sizes: list[int], rounds: int) -> None:
@@ -99,11 +79,11 @@ async def measure(programs: Programs, sizes: list[int], rounds: int) -> None:
         async with running(programs, setup(nodes), 0) as (fabric, user):
             for title, reply in (("four versions", usual_reply), ("all different", own_reply)):
                 set_replies(fabric, reply)
-                costs: dict[str, list[Cost]] = {OPENSSL: [], f"{OPENSSL} --group": []}
+                costs: dict[str, list[Measured]] = {OPENSSL: [], f"{OPENSSL} --group": []}
                 for _ in range(rounds):
                     for line, runs in costs.items():
                         runs.append(await asyncio.to_thread(cost_of, user, line, nodes))
-                each, grouped = (statistics.median(cost.seconds for cost in runs) for runs in costs.values())
+                each, grouped = (statistics.median(cost.cpu_seconds for cost in runs) for runs in costs.values())
                 seconds = f"{each:.2f} | {grouped:.2f} | {grouped / each:.2f}"
                 each, grouped = (statistics.median(cost.megabytes for cost in runs) for runs in costs.values())
                 print(f"| {title} | {nodes:,} | {seconds} | {each:.0f} | {grouped:.0f} | {grouped / each:.2f} |")

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -32,7 +32,13 @@ SETTLING = 180
 HOLD = 5
 DELAY = Path(__file__).resolve().with_name("delay.py")
 CHORIA_USER = "bob.mcollective"
-PONG = compact({"action": "ping", "statuscode": 0, "statusmsg": "OK", "data": {"pong": 0}})
+
+
+def success(action: str, data: Mapping[str, object]) -> str:
+    return compact({"action": action, "statuscode": 0, "statusmsg": "OK", "data": data})
+
+
+PONG = success("ping", {"pong": 0})
 
 
 @dataclass(frozen=True)
@@ -161,10 +167,7 @@ allow_non_tls: true
 {joined if len(cluster) > 1 else ""}
 """)
         self.brokers.append(self.spawn(f"{name}-broker", self.programs.nats_server, "--config", f"{name}.conf"))
-        dialled = RELAYS if self.setup.round_trip else LINKS
-        if self.setup.round_trip:
-            arguments = map(str, (RELAYS + index, LINKS + index, self.setup.round_trip / 2))
-            self.relays.append(self.spawn(f"{name}-relay", sys.executable, DELAY, *arguments))
+        dialled = self.delay_link(name, index)
         self.certify(region, name, f"{name}.pem")
         (self.folder / f"{name}.toml").write_text(f"""fabric = "acme"
 region = "{region}"
@@ -184,6 +187,14 @@ tls = {{ certificate = "{name}.pem", key = "key.pem", ca = "ca.pem" }}
 {self.role_of(region)}
 """)
         self.start_gateway(name)
+
+    def delay_link(self, name: str, index: int) -> int:
+        """Puts the setup's delay in front of a link port. Returns the first of the ports that others must dial."""
+        if not self.setup.round_trip:
+            return LINKS
+        arguments = map(str, (RELAYS + index, LINKS + index, self.setup.round_trip / 2))
+        self.relays.append(self.spawn(f"{name}-relay", sys.executable, DELAY, *arguments))
+        return RELAYS
 
     def role_of(self, region: str) -> str:
         """Returns the last lines of a gateway's file."""

@@ -2,15 +2,12 @@
 
 import asyncio
 import json
-import os
 import statistics
-import subprocess
-import time
 from functools import partial
 from pathlib import Path
 
-from last_answer import PONG, Request, Setup, running
-from lines.choria import compact, filler
+from last_answer import PONG, Request, Setup, running, success
+from lines.choria import filler
 from lines.site import Failure, Programs
 from reach import User
 
@@ -33,7 +30,7 @@ def body(lines: int) -> str:
     """Returns the summary of a run without changes, with a log of so many lines."""
     logs = [{"time": RAN_AT, "level": "notice", "source": "Puppet", "msg": filler(LINE_BYTES)}] * lines
     data = {**COUNTERS, "lastrun": RAN_AT, "since_lastrun": 60, "total_time": 5.0, "summary": SUMMARY, "logs": logs}
-    return compact({"action": "last_run_summary", "statuscode": 0, "statusmsg": "OK", "data": data})
+    return success("last_run_summary", data)
 
 
 def reply(bodies: tuple[str, str], request: Request) -> str:
@@ -44,22 +41,13 @@ def reply(bodies: tuple[str, str], request: Request) -> str:
 
 def cost_of(user: User) -> tuple[float, float]:
     """Runs the command, and returns its seconds and the megabytes of its peak memory."""
-    output = user.folder / "output"
-    words = [str(user.program), "req", "puppet", "last_run_summary", "--group", "--config", "bob.toml"]
-    began = time.monotonic()
-    with output.open("w") as file:
-        environment = {"HOME": str(user.folder)}
-        process = subprocess.Popen(
-            words, cwd=user.folder, env=environment, stdin=subprocess.DEVNULL, stdout=file, stderr=file
-        )
-        _, status, usage = os.wait4(process.pid, 0)
-        process.returncode = os.waitstatus_to_exitcode(status)
-    text = output.read_text()
-    if process.returncode != 0 or f"processing {NODES} / {NODES} hosts" not in text or "unconfirmed" in text:
+    cost = user.measure("req puppet last_run_summary --group")
+    text = cost.output
+    if cost.code != 0 or f"processing {NODES} / {NODES} hosts" not in text or "unconfirmed" in text:
         raise Failure(f"a summary or a log is missing: {text[-600:]}")
     if "unchanged" not in text:
         raise Failure(f"the runs do not count as successful, so their logs may not be fetched: {text[-600:]}")
-    return time.monotonic() - began, usage.ru_maxrss / 1000
+    return cost.seconds, cost.megabytes
 
 
 async def measure_logs(programs: Programs, previous: Path, rounds: int) -> None:

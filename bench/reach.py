@@ -46,6 +46,13 @@ class Ended:
     seconds: float
 
 
+@dataclass(frozen=True)
+class Measured(Ended):
+    cpu_seconds: float
+    # The peak memory.
+    megabytes: float
+
+
 class User:
     """A user of the real client, without access to an admin API."""
 
@@ -77,6 +84,21 @@ security.v1 = {{ certificate = "bob.pem", key = "bob-key.pem", ca = "bob.pem" }}
             return Ended(process.returncode, output, time.monotonic() - began)
 
         return asyncio.to_thread(wait)
+
+    def measure(self, line: str) -> Measured:
+        """Runs a command whose output goes to a file, and returns what it has cost."""
+        output = self.folder / "output"
+        words = [str(self.program), *line.split(), "--config", "bob.toml"]
+        began = time.monotonic()
+        with output.open("w") as file:
+            environment = {"HOME": str(self.folder)}
+            process = subprocess.Popen(
+                words, cwd=self.folder, env=environment, stdin=subprocess.DEVNULL, stdout=file, stderr=file
+            )
+            _, status, usage = os.wait4(process.pid, 0)
+            process.returncode = os.waitstatus_to_exitcode(status)
+        seconds, cpu_seconds = time.monotonic() - began, usage.ru_utime + usage.ru_stime
+        return Measured(process.returncode, output.read_text(), seconds, cpu_seconds, usage.ru_maxrss / 1000)
 
 
 def judge(line: str, ended: Ended) -> str:
