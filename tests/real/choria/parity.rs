@@ -75,7 +75,7 @@ struct Difference {
 }
 
 const FILTERS: &str = "reference/selecting-nodes.md";
-const DIFFERENCES: [Difference; 6] = [
+const DIFFERENCES: [Difference; 7] = [
     Difference {
         script: "act -F 'dc!=/us/'",
         choria: ("c d_1", true),
@@ -111,6 +111,12 @@ const DIFFERENCES: [Difference; 6] = [
         choria: (ALL, true),
         ours: (ALL, false),
         manual: ("reference/commands.md", "nodes failed or did not reply"),
+    },
+    Difference {
+        script: "act --nodes list --limit 1 --limit-seed 1",
+        choria: ("c", true),
+        ours: ("a", true),
+        manual: ("reference/commands.md", "at random; the same seed"),
     },
 ];
 
