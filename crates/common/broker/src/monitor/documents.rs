@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    time::{Duration, UNIX_EPOCH},
+    time::Duration,
 };
 
 use serde::{Deserialize, Deserializer, de::IgnoredAny};
@@ -238,16 +238,7 @@ fn nullable<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
 
 /// Parses a time in the format of RFC 3339. Servers write it in their own time zone.
 fn since_1970(text: &str) -> Option<Duration> {
-    let parse = |utc: &str| humantime::parse_rfc3339(utc).ok()?.duration_since(UNIX_EPOCH).ok();
-    if text.ends_with('Z') {
-        return parse(text);
-    }
-    let (local, zone) = text.split_at_checked(text.len().checked_sub("+00:00".len())?)?;
-    let local = parse(&format!("{local}Z"))?;
-    let (hours, minutes) = zone.get(1..)?.split_once(':')?;
-    let minutes = hours.parse::<u64>().ok()? * 60 + minutes.parse::<u64>().ok()?;
-    let offset = Duration::from_secs(minutes * 60);
-    if zone.starts_with('-') { local.checked_add(offset) } else { local.checked_sub(offset) }
+    text.parse::<jiff::Timestamp>().ok()?.as_duration().try_into().ok()
 }
 
 /// `/jsz`: the accounts that use JetStream, with their streams.

@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _};
 use std::path::Path;
-use std::time::UNIX_EPOCH;
 
 use antiphon_puppet::{LogLine, resource_lines};
 use antiphon_text::printable::clean;
@@ -170,17 +169,7 @@ fn log_section(file: &Path) -> io::Result<String> {
 
 /// Parses a time with its offset from UTC, such as `2027-01-03T17:21:19.502552739+05:30`.
 fn unix_seconds(text: &str) -> Option<u64> {
-    let seconds = |utc: &str| {
-        Some(humantime::parse_rfc3339(utc).ok()?.duration_since(UNIX_EPOCH).ok()?.as_secs())
-    };
-    if text.ends_with('Z') {
-        return seconds(text);
-    }
-    let (local, zone) = text.split_at(text.rfind(['+', '-'])?);
-    let (sign, offset) = zone.split_at(1);
-    let local = seconds(&format!("{local}Z"))?;
-    let offset = seconds(&format!("1970-01-01T{offset}:00Z"))?;
-    if sign == "+" { local.checked_sub(offset) } else { local.checked_add(offset) }
+    text.parse::<jiff::Timestamp>().ok()?.as_second().try_into().ok()
 }
 
 /// Cuts a long text. One with several lines keeps its end too, because Puppet quotes a journal or the

@@ -1,9 +1,8 @@
 //! Times as users type them.
 
-use std::{
-    str::FromStr,
-    time::{Duration, UNIX_EPOCH},
-};
+use std::{str::FromStr, time::Duration};
+
+use jiff::{fmt::temporal::Pieces, tz::Offset};
 
 /// A time in the past: a date, or how long ago.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,28 +38,17 @@ impl FromStr for Moment {
 
 /// Parses a date, which a time of day and then an offset may follow. Without an offset, it is in UTC.
 fn parse_date(text: &str) -> Option<Duration> {
-    let (date, rest) = text.split_at_checked("2026-12-22".len())?;
-    let rest = if rest.is_empty() { "00:00" } else { rest.strip_prefix(['T', ' '])? };
-    let (time, zone) = rest.split_at(rest.find([' ', '+', '-', 'Z']).unwrap_or(rest.len()));
-    let seconds = if time.len() == "14:30".len() { ":00" } else { "" };
-    let local = humantime::parse_rfc3339(&format!("{date}T{time}{seconds}Z")).ok()?;
-    let local = local.duration_since(UNIX_EPOCH).ok()?;
-    match zone.trim_start() {
-        "" | "Z" | "UTC" => Some(local),
-        zone => match zone.split_at_checked(1)? {
-            ("+", offset) => Some(local.saturating_sub(parse_offset(offset)?)),
-            ("-", offset) => Some(local + parse_offset(offset)?),
-            _ => None,
-        },
+    // Logs and `date` put a blank before the zone.
+    let text = text.replace(" UTC", "Z").replace(" Z", "Z").replace(" +", "+").replace(" -", "-");
+    let pieces = Pieces::parse(&text).ok()?;
+    let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC);
+    // The library also accepts the name of a zone, and offsets that no place has.
+    if pieces.time_zone_annotation().is_some() || offset.seconds().abs() >= 24 * 3600 {
+        return None;
     }
-}
-
-/// Parses `01`, `0130` or `01:30`.
-fn parse_offset(text: &str) -> Option<Duration> {
-    let (hours, rest) = text.split_at_checked(2)?;
-    let minutes = if rest.is_empty() { "00" } else { rest.strip_prefix(':').unwrap_or(rest) };
-    let time = humantime::parse_rfc3339(&format!("1970-01-01T{hours}:{minutes}:00Z")).ok()?;
-    time.duration_since(UNIX_EPOCH).ok()
+    let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
+    let at = offset.to_timestamp(local).ok()?;
+    Some(at.as_duration().try_into().unwrap_or_default())
 }
 
 #[cfg(test)]
