@@ -20,7 +20,7 @@ pub(crate) use antiphon_reach::{
     Audience, Finding, Judgement, NO_NODE_ANSWERED, Silence, Thoroughness,
 };
 pub(crate) use denials::{Denials, denials};
-pub(crate) use dispatch::{Dispatcher, Pacing};
+pub(crate) use dispatch::Dispatcher;
 pub(crate) use inquiry::{about_last_request, about_obstacles, about_routes};
 pub(crate) use offline::Survey;
 pub(crate) use rate::{RateWatch, may_be_in};

@@ -65,6 +65,9 @@ const SPECIAL_ACTIONS: &[(&str, &str, ActionRules)] = &[
     ),
 ];
 
+/// The beginning of the message with which Choria's agent refuses `puppet runonce` if Puppet is disabled.
+pub const PUPPET_DISABLED: &str = "Puppet is disabled";
+
 /// The rules of all other actions.
 pub(crate) const ORDINARY: ActionRules = ActionRules {
     failure: None,

@@ -33,7 +33,9 @@ mod url;
 mod waves;
 mod yaml;
 
-pub use action_rules::{ActionRules, FollowedKind, is_already_so_refusal, timeout_input};
+pub use action_rules::{
+    ActionRules, FollowedKind, PUPPET_DISABLED, is_already_so_refusal, timeout_input,
+};
 pub use condition::{Condition, Operator};
 pub use count::Count;
 pub use debts::{Debts, FinalSteps, OwedWave};

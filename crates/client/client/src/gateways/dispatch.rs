@@ -11,13 +11,14 @@ use tokio::time::Instant;
 
 use super::{RateWatch, RouteWatch};
 use crate::connection::client::{Exchange, ExchangeError};
+use crate::request::ddl::changes_nothing;
 
 /// The shortest time between two groups of a batch.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The way in which a request treats rate limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pacing {
+enum Pacing {
     /// It ignores them, because the user can simply repeat it.
     None,
     /// It changes nothing, but its command depends on it. So it stays within the limits that gateways announce.
@@ -49,12 +50,20 @@ pub(crate) struct Dispatcher<'a> {
 }
 
 impl<'a> Dispatcher<'a> {
+    /// `is_auxiliary` is true if the command's work depends on the replies, even if the action changes nothing.
     pub(crate) fn new(
         collective: &'a Collective,
         (agent, action): (&'a str, &'a str),
-        pacing: Pacing,
+        is_auxiliary: bool,
         exchange: &mut Exchange<'_>,
     ) -> Self {
+        let pacing = if !changes_nothing(agent, action) {
+            Pacing::Cautious
+        } else if is_auxiliary {
+            Pacing::Announced
+        } else {
+            Pacing::None
+        };
         let watches_routes = exchange.is_acting() || pacing == Pacing::Cautious;
         let caller = exchange.lend_client().0.signer().caller().to_string();
         Self {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use antiphon_playbook::ActionRules;
+use antiphon_playbook::{ActionRules, PUPPET_DISABLED};
 use antiphon_wire::Identity;
 use serde::{Deserialize, Serialize};
 
@@ -14,8 +14,7 @@ use super::{Job, Progress};
 
 /// The beginnings of the messages with which Choria's agent refuses `puppet runonce` and `puppet disable` if
 /// Puppet is disabled. Its reply has no other sign of the lock.
-const LOCK_REFUSALS: [&str; 2] =
-    ["Puppet is disabled", "Could not disable Puppet: Already disabled"];
+const LOCK_REFUSALS: [&str; 2] = [PUPPET_DISABLED, "Could not disable Puppet: Already disabled"];
 
 /// A fact about the present result of a node. It ends with the node's next state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -118,7 +118,7 @@ impl Refusal {
         if BUSY.iter().any(|beginning| reason.starts_with(beginning)) {
             return Self::Busy;
         }
-        let Some(rest) = reason.strip_prefix("Puppet is disabled") else {
+        let Some(rest) = reason.strip_prefix(antiphon_playbook::PUPPET_DISABLED) else {
             return Self::Other(without_node(reason, &reply.sender));
         };
         let lock = rest.strip_prefix(": ").unwrap_or_default();

@@ -15,12 +15,11 @@ use super::{Call, CallError, INVALID_REPLY, Progress, Recipients, patience_for};
 use crate::connection::client::{Exchange, Next, Targets, deadline};
 use crate::connection::regions::ReplyOrigin;
 use crate::discovery::Continue;
-use crate::gateways::{Dispatcher, Pacing, SilenceWatch, Survey};
+use crate::gateways::{Dispatcher, SilenceWatch, Survey};
 use crate::job::{NodeResult, Remark, State};
 use crate::replies::last_lines::LastLines;
 use crate::replies::results::{Results, RpcReply, Stats, Status};
 use crate::request::Ask;
-use crate::request::ddl::changes_nothing;
 use crate::text::clean;
 
 /// The maximum number of replies beyond one for each node. It limits the memory that a flood of
@@ -67,14 +66,7 @@ impl<'a, 'c> Run<'a, 'c> {
         };
         let message = body.to_string().into_bytes();
         let action = (call.ddl.metadata.name.as_str(), call.action);
-        let pacing = if !changes_nothing(action.0, action.1) {
-            Pacing::Cautious
-        } else if call.is_auxiliary {
-            Pacing::Announced
-        } else {
-            Pacing::None
-        };
-        let dispatcher = Dispatcher::new(call.collective, action, pacing, &mut exchange);
+        let dispatcher = Dispatcher::new(call.collective, action, call.is_auxiliary, &mut exchange);
         Ok(Self {
             exchange,
             call,
@@ -159,9 +151,7 @@ impl<'a, 'c> Run<'a, 'c> {
     ) -> Result<(), CallError> {
         self.dispatcher.add(batch);
         while self.dispatcher.has_waiting_nodes() {
-            let group = self.send_next_group(progress).await?;
-            self.await_replies_of(&group);
-            sent.extend(group);
+            sent.extend(self.send_next_group(progress).await?);
             if self.dispatcher.has_waiting_nodes() {
                 // The next group may have to wait, and the user may kill the command meanwhile.
                 let now = Instant::now();
@@ -186,6 +176,7 @@ impl<'a, 'c> Run<'a, 'c> {
         self.dispatcher.take_warnings().iter().for_each(|it| progress(Progress::Trouble(it)));
         if !group.is_empty() {
             self.send(Targets::Nodes(&group)).await?;
+            self.await_replies_of(&group);
         }
         Ok(group)
     }

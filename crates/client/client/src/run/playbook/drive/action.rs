@@ -8,9 +8,8 @@ use tokio::time::Instant;
 use super::followed_action::absent_answer;
 use super::{DriveError, Driver, Watcher};
 use crate::connection::client::{Client, Exchange, ExchangeError, Next, Targets};
-use crate::gateways::{Dispatcher, Pacing};
+use crate::gateways::Dispatcher;
 use crate::replies::results::RpcReply;
-use crate::request::ddl::changes_nothing;
 use crate::request::{Ask, new_request_id};
 use crate::run::playbook::collective::by_collective;
 
@@ -41,14 +40,14 @@ impl Driver {
         let filter = Filter { agent: vec![agent.to_string()], ..Filter::default() };
         let message =
             json!({"agent": agent, "action": action, "data": data}).to_string().into_bytes();
-        let pacing =
-            if changes_nothing(agent_name, action) { Pacing::Announced } else { Pacing::Cautious };
+        // The later steps depend on the replies, even on those to a query.
+        let is_auxiliary = true;
         let id = new_request_id(client.signer().version()).map_err(ExchangeError::from)?;
         let mut exchange = client.open_for(id, &main, asked.nodes.len()).await?;
         for (collective, nodes) in &collectives {
             let ask = Ask { collective, agent: &agent, filter: &filter, message: &message, ttl };
             let mut dispatcher =
-                Dispatcher::new(collective, (agent_name, action), pacing, &mut exchange);
+                Dispatcher::new(collective, (agent_name, action), is_auxiliary, &mut exchange);
             dispatcher.add(nodes);
             self.send_in_groups((asked, &ask), dispatcher, &mut exchange, watcher).await?;
         }

@@ -3,7 +3,6 @@
 //! Fixed batches would each wait for their slowest node. A broker disconnects a subscriber that falls 64 MB behind,
 //! so the window shrinks as the replies grow.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use antiphon_wire::Identity;
@@ -35,7 +34,7 @@ impl Run<'_, '_> {
     ) -> Result<(), CallError> {
         let mut unsent = self.call.nodes.unwrap_or_default();
         // The nodes that hold a slot, each with its timeout.
-        let mut open: VecDeque<(Identity, Instant)> = VecDeque::new();
+        let mut open: Vec<(Identity, Instant)> = Vec::new();
         let (mut replies, mut bytes) = (0_usize, 0_usize);
         loop {
             let now = Instant::now();
@@ -54,7 +53,6 @@ impl Run<'_, '_> {
             }
             if self.dispatcher.has_waiting_nodes() {
                 let group = self.send_next_group(progress).await?;
-                self.await_replies_of(&group);
                 let until = deadline(Instant::now(), self.call.timeout);
                 open.extend(group.into_iter().map(|node| (node, until)));
             }
