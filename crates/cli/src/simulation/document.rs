@@ -22,7 +22,7 @@ pub struct Document<'a> {
     good: bool,
     /// One run for each scenario and seed.
     runs: Vec<Run<'a>>,
-    /// What clients miss, for each scenario. Empty without --what-if.
+    /// The regions that clients miss, for each scenario. Empty without --what-if.
     #[schemars(extend("$comment" = "since 0.12.0"))]
     forecasts: Vec<Forecast<'a>>,
 }

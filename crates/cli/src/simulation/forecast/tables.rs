@@ -123,7 +123,7 @@ fn row(missed: &MissedRegion<'_>, forecast: &Forecast<'_>) -> Vec<Cell> {
     cells.map(Cell::from).into()
 }
 
-/// Formats a range in whole seconds, as `--what-if` takes them. `no_end` stands for [`NO_END`].
+/// Formats a range in whole seconds, as `--what-if` takes them. [`NO_END`] is printed as `no_end`.
 fn range(range: TimeRange, no_end: &str) -> String {
     let [min, max] = [range.min, range.max].map(|time| {
         if time == NO_END { no_end.to_owned() } else { format!("{:.0}s", time.as_secs_f64()) }

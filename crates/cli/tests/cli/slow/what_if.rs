@@ -1,4 +1,4 @@
-//! Tests of what `antiphon sim run --what-if` tells the operator.
+//! Tests of the forecasts of `antiphon sim run --what-if`.
 
 use std::{fs, process::Command};
 

@@ -4,7 +4,7 @@
 //! again: gateways report a limit for the whole region, even if they have refused only some copies. So a command
 //! asks its local gateways how much [`Room`] the limits on the way have, and sends no more than that.
 //!
-//! That room can be wrong, because other clients share it, and gateways of 0.11.0 do not announce their limits.
+//! The reported room can be wrong, because other clients share it, and gateways of 0.11.0 do not announce their limits.
 //! So the command also starts at most [`GROUP_MAX`] such nodes at a time, and checks their receipts before it
 //! starts more. Nodes with no limit on their way are never held back.
 
@@ -41,7 +41,8 @@ pub(crate) struct RateWatch {
     ignores_unannounced: bool,
     /// The regions behind a limit. Limit: those that gateways report.
     rooms: BTreeMap<String, Room>,
-    /// The least room among the regions with a route. It applies to nodes that have never replied, and so may be in any of them.
+    /// The least room among the regions with a route. It applies to nodes that have never replied, and so may be
+    /// in any of them.
     room_anywhere: Option<usize>,
     /// The messages that were let through since the gateways were asked.
     spent: usize,

@@ -29,7 +29,7 @@ pub(super) struct EndedAttempt {
     /// True if the server has failed before, and another attempt is still running. A client takes a second
     /// failure of one server for a sign that all have been tried.
     pub(super) is_repetition: bool,
-    /// The connection, or the reason why there is none.
+    /// The connection, or the reason why the attempt has failed.
     pub(super) result: Result<Box<Dialled>, String>,
 }
 

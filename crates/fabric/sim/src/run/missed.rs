@@ -29,7 +29,7 @@ pub struct MissedPeriod {
     pub missed: u64,
 }
 
-/// What the clients of each region got from each region.
+/// The misses of all pairs of regions.
 #[derive(Debug, Default)]
 pub(super) struct Misses {
     /// The periods. There is at most one for each request and region.

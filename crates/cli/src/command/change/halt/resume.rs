@@ -84,7 +84,7 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
 
 impl ResumeArgs {
     /// Returns the subject, unless only other regions have halted it. The gateway would then just
-    /// refuse the lift, and the operator would not learn whom to ask.
+    /// refuse the lift, and the operator would not learn which region to ask.
     fn subject_to_lift(&self, stop: &Stop, report: Option<&Report>) -> BTreeSet<Stop> {
         if let Some(Report { core, .. }) = report
             && self.issued_by.is_none()

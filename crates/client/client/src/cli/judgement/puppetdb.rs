@@ -24,7 +24,7 @@ use crate::job::{Coverage, Gap};
 /// The reason for a region that has connected nodes, of which none is in the result.
 const NOT_IN_PUPPETDB: &str = "PuppetDB has none of its nodes";
 
-/// A region, as replies name it. `None` stands for all whose replies pass no gateway.
+/// A region, as replies name it. It is `None` for local regions, whose replies pass no gateway.
 type ReplyRegion = Option<String>;
 
 impl Reach {

@@ -18,7 +18,7 @@ use super::{Store, StoreError, failed, make_folder, read};
 pub(crate) struct Lock {
     file: File,
     path: PathBuf,
-    /// The run that has taken it last. Empty if there is none, or if that was a run before 0.12.0.
+    /// The run that has taken it last. Empty for a new lock, and after a run before 0.12.0.
     last_run: String,
 }
 
