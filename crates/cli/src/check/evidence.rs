@@ -277,10 +277,7 @@ impl Evidence {
 
     /// Returns true if the gateway that the command asked knows this region as a spoke.
     pub(super) fn is_spoke(&self, region: &RegionId) -> bool {
-        self.reports().next().is_some_and(|Report { core, .. }| {
-            core.spokes.contains(region)
-                || core.regions.iter().any(|it| it.spoke && it.region == *region)
-        })
+        self.reports().next().is_some_and(|report| report.core.is_site(region))
     }
 
     /// Returns true if the command runs at a spoke and this is the name of another one, or if the

@@ -107,13 +107,9 @@ impl Known<'_> {
             is_site: core.spokes.contains(&core.region),
             removed: daemon.regions.as_ref().map_or(&none, |list| &list.removed),
         };
-        let is_site = |region: &RegionId| {
-            core.spokes.contains(region)
-                || core.regions.iter().any(|view| view.region == *region && view.spoke)
-        };
         let ignores_sites =
-            settings.policy.follow_halts.leaves_out_sites() && !is_site(&core.region);
-        settings.follows(region) && !(ignores_sites && is_site(region))
+            settings.policy.follow_halts.leaves_out_sites() && !core.is_site(&core.region);
+        settings.follows(region) && !(ignores_sites && core.is_site(region))
     }
 
     fn accepts_lifts_of(&self, region: &RegionId) -> bool {

@@ -154,11 +154,11 @@ pub(super) fn request(args: &RequestArgs) -> Result<Exit, Failure> {
             None => BrokerCluster::of_this_machine()?.ca().to_owned(),
         });
     }
+    facts.apply_cas(&mut request.description)?;
     if let Some(cluster) = &cluster {
-        facts.apply_cas(&mut request.description)?;
         facts.add_cluster(cluster, &mut request)?;
     }
-    facts.apply(&mut request)?;
+    facts.apply_gateways(&mut request)?;
     if request.description.gateways.is_empty() {
         let text = "the certificate names no single gateway: add --gateway NAME=HOST for each";
         return Err(Failure::usage(anyhow!(text)));
@@ -174,6 +174,10 @@ impl Facts {
     /// Changes the description in a request as the options state.
     pub(super) fn apply(&self, request: &mut Request) -> Result<(), Failure> {
         self.apply_cas(&mut request.description)?;
+        self.apply_gateways(request)
+    }
+
+    fn apply_gateways(&self, request: &mut Request) -> Result<(), Failure> {
         request.description.names.extend(self.name.iter().map(|name| name.to_ascii_lowercase()));
         for named in &self.gateways {
             check_dialable("--gateway", &named.address)?;

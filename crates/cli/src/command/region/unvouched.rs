@@ -25,9 +25,8 @@ pub(super) async fn at_gateways(
     before: &RegionList,
     after: &RegionList,
 ) -> Vec<String> {
-    let added = after.regions().filter(|region| before.member_description(region).is_none());
     let added: Vec<_> =
-        added.filter_map(|region| Some((region, after.member_description(region)?))).collect();
+        after.members().filter(|(region, _)| before.member_description(region).is_none()).collect();
     if added.is_empty() {
         return Vec::new();
     }

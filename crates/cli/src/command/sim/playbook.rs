@@ -18,8 +18,6 @@ use crate::{
     suggest::did_you_mean,
 };
 
-/// The default number of nodes in a region.
-const NODES: usize = 3;
 /// A time longer than any playbook, so that the end of the scenario never stops one.
 const FOR_EVER: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
@@ -108,15 +106,15 @@ impl Args {
         }
         let outages = Outage::read(&scenario).map_err(|why| anyhow!("--what-if: {why}"))?;
         let mut reach = reach(&scenario, &from, &outages, &slow);
-        let region = |(name, spec): (&String, &Spanned<RegionSpec>)| VirtualRegion {
+        let region = |name: &String| VirtualRegion {
             name: name.clone(),
-            nodes: spec.get_ref().nodes.unwrap_or(NODES),
+            nodes: scenario.nodes_in(name),
             reach: reach.remove(name).unwrap_or_default(),
         };
         // A site does not know the other sites.
         let is_known =
             |name: &str| name == from || !is_site(&scenario, &from) || !is_site(&scenario, name);
-        Ok(scenario.regions.iter().filter(|(name, _)| is_known(name)).map(region).collect())
+        Ok(scenario.regions.keys().filter(|name| is_known(name)).map(region).collect())
     }
 
     /// Returns the scenario of the fabric, without any faults.

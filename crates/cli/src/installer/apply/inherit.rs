@@ -99,7 +99,13 @@ pub(super) fn note_defaults(plan: &Plan<'_>, config: &Config) -> Result<(), Fail
 
 /// Returns true if a setting is still the default of the first run.
 pub(super) fn is_pending(plan: &Plan<'_>) -> bool {
-    Shared::ALL.iter().any(|setting| plan.folder.file(setting.pending_file()).exists())
+    !pending_settings(plan).is_empty()
+}
+
+fn pending_settings(plan: &Plan<'_>) -> Vec<Shared> {
+    let mut pending = Shared::ALL.to_vec();
+    pending.retain(|setting| plan.folder.file(setting.pending_file()).exists());
+    pending
 }
 
 /// Replaces the pending defaults by the settings of the siblings.
@@ -111,8 +117,10 @@ pub(super) async fn follow_siblings(
     notes: &mut Notes,
 ) -> Result<(), Failure> {
     let folder = plan.folder;
-    let mut pending = Shared::ALL.to_vec();
-    pending.retain(|setting| folder.file(setting.pending_file()).exists());
+    let pending = pending_settings(plan);
+    if pending.is_empty() {
+        return Ok(());
+    }
     let answers: Vec<_> =
         siblings.reports.iter().map(|report| report.daemon.settings.clone()).collect();
     if !answers.is_empty() {
@@ -121,7 +129,7 @@ pub(super) async fn follow_siblings(
             setting.adopt(&mut document, config, &answers);
         }
         Box::pin(replace_config(plan, &document.to_string(), config, gateway, notes)).await?;
-    } else if siblings.has_silent && !pending.is_empty() {
+    } else if siblings.has_silent {
         notes.detail(format_args!(
             "The other gateways of this region are not linked with this one yet. Once they are, run \
              {AGAIN} to copy their settings for transit, --may-lose and --known-for."

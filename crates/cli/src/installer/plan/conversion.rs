@@ -189,7 +189,7 @@ impl Gaps<'_> {
     /// Finds the hosts that `--remove` has blocked here, perhaps after a theft, and the list admits.
     fn compare_removed_hosts(&mut self, installed: &Config) {
         let join = self.join;
-        for (region, description) in join.members() {
+        for (region, description) in join.list.members() {
             let revoked = denied(&join.list.all_revoked(region)).hosts;
             let is_blocked = |host: &String| {
                 installed.removed.contains(host)

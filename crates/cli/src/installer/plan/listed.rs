@@ -100,7 +100,7 @@ impl Plan<'_> {
         // A gateway that was down when the list was made is in it without an address.
         let is_listed = |seed: &str| {
             let host = plain_host(seed);
-            let mut gateways = join.members().flat_map(|(_, region)| region.gateways.values());
+            let mut gateways = join.list.members().flat_map(|(_, region)| region.gateways.values());
             gateways.any(|listed| match &listed.address {
                 Some(address) => address.to_string().eq_ignore_ascii_case(seed),
                 None => listed.host.as_deref().map(plain_host).as_ref() == Some(&host),
@@ -173,7 +173,7 @@ impl Plan<'_> {
             None => self.folder.read_or_empty(folder::CA)?,
         };
         let own = all_cas(&Text::decode(&own).content);
-        let foreign = join.members().filter(|(region, description)| {
+        let foreign = join.list.members().filter(|(region, description)| {
             let callers = all_cas(description.callers_ca.as_deref().unwrap_or_default());
             !callers.iter().all(|ca| own.contains(ca))
                 && !covered.iter().any(|name| name == region.as_str())

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use antiphon_admin::regions::{Description, ListedGateway, RegionList, denied};
+use antiphon_admin::regions::{ListedGateway, RegionList, denied};
 use antiphon_core::{Endpoint, GatewayId, RegionId};
 use antiphon_identity::key_of;
 use antiphon_wire::wildcard::matches_ignoring_case;
@@ -48,15 +48,12 @@ impl Join {
         })
     }
 
-    /// Returns the regions that are members, with their descriptions.
-    pub(crate) fn members(&self) -> impl Iterator<Item = (&RegionId, &Description)> {
-        let list = &self.list;
-        list.regions().filter_map(|region| Some((region, list.member_description(region)?)))
-    }
-
     /// Returns the region whose gateways include this host.
     pub(crate) fn region_of(&self, host: &str) -> Option<&RegionId> {
-        self.members().find(|(_, description)| has_host(description, host)).map(|(name, _)| name)
+        self.list
+            .members()
+            .find(|(_, description)| has_host(description, host))
+            .map(|(name, _)| name)
     }
 
     /// Returns the listed gateway on a host of a region.

@@ -414,6 +414,13 @@ impl RegionView {
 }
 
 impl Snapshot {
+    /// Returns true if this gateway knows a region, which may be its own, as a site.
+    #[must_use]
+    pub fn is_site(&self, region: &RegionId) -> bool {
+        self.spokes.contains(region)
+            || self.regions.iter().any(|view| view.spoke && view.region == *region)
+    }
+
     /// Returns the sites that are away.
     #[must_use]
     pub fn away(&self) -> BTreeSet<&RegionId> {

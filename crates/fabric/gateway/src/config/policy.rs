@@ -35,15 +35,20 @@ pub fn policy_text(file: &Path, text: &str) -> Result<Policy, Problems> {
 /// patterns that no request can match, provided that `old` also contains them or does not exist:
 /// earlier releases accepted them.
 pub fn check_policy(path: &Path, old: Option<&Path>) -> Result<Vec<Problem>, Problems> {
-    let read = |path: &Path| read_policy(path, &read_text(path)?, &CallerIds::Any, Teams::One);
-    let text = read_text(path)?;
-    require_policy(path, &text)?;
-    let new = read_policy(path, &text, &CallerIds::Any, Teams::One)?;
+    let read = |path: &Path| read_file(path, &CallerIds::Any, Teams::One);
+    let new = read(path)?;
     if old.is_some_and(|old| !old.exists()) {
         return Ok(new.unmatched);
     }
     let known = old.and_then(|old| read(old).ok()).map(|old| old.unmatched).unwrap_or_default();
     Ok(new.with_known(&known)?.unmatched)
+}
+
+/// Reads a policy file, which must not be empty.
+fn read_file(path: &Path, ids: &CallerIds, teams: Teams) -> Result<ReadPolicy, Problems> {
+    let text = read_text(path)?;
+    require_policy(path, &text)?;
+    read_policy(path, &text, ids, teams)
 }
 
 /// Fails for the empty text of a policy file, which a failed template or a full disk leaves behind.
@@ -101,9 +106,7 @@ pub(super) fn source(table: &Table<'_>, teams: Teams, files: &Files) -> PolicySo
         unmatched: Vec::new(),
     };
     let read = |file: &Path| -> Result<_, Problems> {
-        let text = read_text(file)?;
-        require_policy(file, &text)?;
-        let read = read_policy(file, &text, &caller_ids(source.callers.as_deref()), teams)?;
+        let read = read_file(file, &caller_ids(source.callers.as_deref()), teams)?;
         Ok(ReadPolicy { policy: check(file, read.policy, table.has("callers"))?, ..read })
     };
     match source.file.as_deref().map(read) {

@@ -157,8 +157,7 @@ fn is_lost(region: &RegionId, core: &Snapshot) -> bool {
 /// Returns true if this region's lift would end a halt of `issuer`. A site can end only those that
 /// it received from another site before it knew its role.
 fn lift_counts(issuer: &RegionId, core: &Snapshot) -> bool {
-    let is_site = core.spokes.contains(&core.region)
-        || core.regions.iter().any(|view| view.ours && view.spoke);
+    let is_site = core.is_site(&core.region);
     core.policy.policy.halts == Halts::Shared
         && (!is_site || core.spokes.separates(&core.region, issuer))
 }

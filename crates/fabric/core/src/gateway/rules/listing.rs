@@ -152,10 +152,8 @@ impl Gateway {
         if self.config.regions.is_none() || names.get(ours.as_str()) != Some(ours) {
             return names;
         }
-        let list = self.region_list();
-        for region in list.regions().filter(|region| {
-            list.member_description(region).is_some() && !self.removed_regions().contains(*region)
-        }) {
+        let members = self.region_list().members().map(|(region, _)| region);
+        for region in members.filter(|region| !self.removed_regions().contains(*region)) {
             names.entry(region.to_string()).or_insert_with(|| region.clone());
         }
         names

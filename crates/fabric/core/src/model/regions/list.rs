@@ -156,6 +156,11 @@ impl RegionList {
         self.records.keys()
     }
 
+    /// Returns the regions that are members, with their descriptions.
+    pub fn members(&self) -> impl Iterator<Item = (&RegionId, &Description)> {
+        self.regions().filter_map(|region| Some((region, self.member_description(region)?)))
+    }
+
     /// Returns the description of a region that is a member.
     #[must_use]
     pub fn member_description(&self, region: &RegionId) -> Option<&Description> {
