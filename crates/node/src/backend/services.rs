@@ -94,14 +94,12 @@ impl Services {
         }
     }
 
-    /// Changes a service, and gives one that it has started time to crash.
+    /// Changes a service, and gives it time to crash, or to be started again.
     pub(crate) async fn change(&self, name: &str, verb: Verb) -> Result<(), ProgramError> {
         match self {
             Self::Machine(programs) => {
                 programs.run(SYSTEMCTL, &[verb.name(), "--", name]).await?.success(SYSTEMCTL)?;
-                if verb != Verb::Stop {
-                    tokio::time::sleep(SETTLING_TIME).await;
-                }
+                tokio::time::sleep(SETTLING_TIME).await;
                 Ok(())
             }
             Self::Simulated(services) => {
