@@ -16,13 +16,13 @@ jobs:
       # Fixed, so that a new clippy cannot fail an unchanged tree.
       RUSTUP_TOOLCHAIN: 1.100.1
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version-file: tests/choria/go.mod
           cache: false

@@ -23,10 +23,10 @@ jobs:
       RUSTUP_TOOLCHAIN: 1.100.1
       DEB_MAINTAINER: ${{ vars.DEB_MAINTAINER }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - run: deploy/release/settings >>"$GITHUB_ENV"
@@ -35,7 +35,7 @@ jobs:
       - if: matrix.architecture == 'arm64'
         run: sudo .ci/arm64-tools --install
       - run: make release ARCH=${{ matrix.architecture }} RELEASE_FOLDER=target/dist
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.architecture }}
           path: target/dist
@@ -50,13 +50,13 @@ jobs:
       contents: write
       packages: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           path: target
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - run: deploy/release/settings >>"$GITHUB_ENV"
