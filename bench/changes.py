@@ -113,7 +113,7 @@ def columns_of(fabric: Fabric, user: User, choria: Path | None, is_listed: bool)
     """Returns the commands in the order of the table."""
     names = [name for nodes in fabric.nodes for name in nodes.names]
     (fabric.folder / "list").write_text("\n".join(names))
-    (fabric.folder / "freeze.yaml").write_text(PLAYBOOK % ("list: list" if is_listed else "agents: [puppet]"))
+    (fabric.folder / "freeze.yaml").write_text(PLAYBOOK % ("list: list" if is_listed else ""))
     options = "--nodes list" if is_listed else f"--discovery-timeout {discovery_timeout(fabric.setup)}"
     jobs = (f"freeze-{is_listed}-{number}".lower() for number in itertools.count())
     columns = [
