@@ -107,7 +107,7 @@ impl Answers {
         for sibling in &received.answer.siblings {
             let new = FirstMention { asked: received.asked, incarnation: sibling.incarnation };
             if let Some(known) = self.first_mentions.get_mut(&sibling.gateway) {
-                // Gateways before 0.9.0 report no incarnation, which does not indicate a restart.
+                // A sibling that has fallen silent has no incarnation, which does not indicate a restart.
                 if new.incarnation.is_some() && new.incarnation != known.incarnation {
                     *known = new;
                 }

@@ -70,7 +70,7 @@ pub struct ReachQuestion {
     /// The known nodes whose [`Tally`] is wanted, if the request is a discovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scope: Option<Scope>,
-    /// True if the answer may be compressed. Gateways of 0.10.0 compress only on request.
+    /// True if the answer may be compressed. Gateways of 0.11.0 compress only on request.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reads_zlib: bool,
     /// True if the client would end its discovery once all nodes in the `scope` have answered.
@@ -173,11 +173,12 @@ pub enum Unasked {
 pub struct Sibling {
     /// The name of the gateway.
     pub gateway: String,
-    /// Always false, and never read here. Clients of 0.10.0 reject an answer without it.
+    /// Always false, and never read here. Clients of 0.11.0 reject an answer without it.
+    #[serde(default)]
     pub is_older: bool,
     /// The age of its last beacon; `None` if it has fallen silent.
     pub heard_ms: Option<u64>,
-    /// The incarnation in that beacon, which changes when the gateway restarts. Since 0.9.0.
+    /// The incarnation in that beacon, which changes when the gateway restarts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incarnation: Option<u64>,
 }

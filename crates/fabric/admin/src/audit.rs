@@ -29,9 +29,6 @@ pub struct AuditQuery {
     /// Only requests of this caller, and commands of this operator. A name without its kind or
     /// domain is enough.
     pub caller: Option<String>,
-    /// The same, and used instead of `caller`. Commands of 0.10.0 send the whole name here, and only
-    /// its part before the first dot as `caller`.
-    pub login: Option<String>,
     /// Only requests that may have reached this node. A name without its domain is enough.
     pub node: Option<String>,
     /// If not empty: all lines about the requests with these [ends of ids](id_end), and no others.

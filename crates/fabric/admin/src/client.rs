@@ -34,7 +34,6 @@ use crate::{
     Answer, PolicyOutcome, Purpose, Question, Report,
     orders::OrderWithTerms,
     regions::{ListFile, Submitted},
-    release::{RELEASE, with_release},
 };
 
 /// HTTP/2 requests must have an origin, but the gateway ignores it.
@@ -192,7 +191,7 @@ impl Client {
         &mut self,
         wanted: &RequestsQuery,
     ) -> Result<Answer<RequestsView>, AdminError> {
-        let json = with_release(wanted)?.into();
+        let json = serde_json::to_vec(wanted)?.into();
         let reply =
             self.client.requests(RequestsRequest { json }).await.map_err(invalid_or_refused)?;
         Ok(serde_json::from_slice(&reply.into_inner().json)?)
@@ -206,7 +205,7 @@ impl Client {
         &mut self,
         asking: &ExplainQuery,
     ) -> Result<Answer<Explanation>, AdminError> {
-        let json = with_release(asking)?.into();
+        let json = serde_json::to_vec(asking)?.into();
         let reply =
             self.client.explain(ExplainRequest { json }).await.map_err(invalid_or_refused)?;
         Ok(serde_json::from_slice(&reply.into_inner().json)?)
@@ -326,12 +325,10 @@ impl Client {
         query: &Q,
         timeout: Duration,
     ) -> Result<Q::Reply, AdminError> {
-        let body =
-            if Q::TOPIC.has_reasons() { with_release(query) } else { serde_json::to_vec(query) };
         let request = AskRequest {
             gateway: gateway.to_string(),
             topic: Q::TOPIC.as_str().to_owned(),
-            body: body?.into(),
+            body: serde_json::to_vec(query)?.into(),
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
         };
         let reply = self.client.ask(request).await.map_err(declined)?;
@@ -360,7 +357,7 @@ impl Client {
 }
 
 fn snapshot_request() -> SnapshotRequest {
-    SnapshotRequest { release: RELEASE.to_owned() }
+    SnapshotRequest { release: env!("CARGO_PKG_VERSION").to_owned() }
 }
 
 fn invalid_or_refused(status: Status) -> AdminError {

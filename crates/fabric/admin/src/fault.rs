@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The advice that follows the name of a gateway that is refused for its release.
-pub const OUTDATED: &str = "runs 0.6.0 or earlier: upgrade it to 0.10.0 first";
+pub const OUTDATED: &str = "runs 0.10.0 or earlier: upgrade it to 0.11.0 first";
 
 /// A fault that [`Report::faults`](crate::Report::faults) has found.
 #[derive(Clone, Debug, PartialEq)]

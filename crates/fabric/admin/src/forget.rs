@@ -13,9 +13,6 @@ pub struct ForgetQuery {
     /// The part of it that is gone. Only a gateway of that region can forget nodes.
     #[serde(rename = "only_nodes", default)]
     pub scope: ForgetScope,
-    /// True if the reply may be [`ForgottenNodes`]. Only gateways of 0.10.0 and earlier read it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub wants_effect: bool,
     /// The operator, for the audit log.
     pub by: String,
 }
@@ -38,7 +35,7 @@ impl ForgetScope {
     pub const NAME_BYTES_MAX: usize = 12 << 10;
 }
 
-/// A [`ForgetScope`] in JSON. Names take the place of the flag, which is the form that 0.10.0 uses.
+/// A [`ForgetScope`] in JSON. Names take the place of the flag.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum OnlyNodes {
@@ -94,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_scope_has_the_form_of_0_10() {
+    fn each_scope_has_the_form_of_0_11() {
         for (scope, json) in [
             (ForgetScope::Region, "false"),
             (ForgetScope::AbsentNodes, "true"),

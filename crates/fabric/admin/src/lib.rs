@@ -15,7 +15,6 @@ mod forget;
 pub mod nodes;
 pub mod orders;
 pub mod regions;
-mod release;
 mod reload;
 mod report;
 mod rights;

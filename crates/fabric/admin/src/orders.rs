@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// Schema of the effects of orders.
 pub const EFFECTS_SCHEMA: &str = "antiphon.order-effects.v1";
 
-/// An order whose terms are not the usual ones. Commands of 0.10.0 send it in this form.
+/// An order whose terms are not the usual ones. A gateway that lacks those terms refuses this form.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderWithTerms {
     /// The order with its terms.

@@ -81,14 +81,6 @@ table::topics! {
     }
 }
 
-impl Topic {
-    /// Returns true if the reply can contain drop reasons. The query must then name its release.
-    #[must_use]
-    pub(crate) const fn has_reasons(self) -> bool {
-        matches!(self, Self::Report | Self::Trace | Self::Requests | Self::Explain | Self::Audit)
-    }
-}
-
 /// Schema of a page of the list of nodes.
 pub const NODES_SCHEMA: &str = "antiphon.nodes-page.v1";
 /// Schema of the records of requests.

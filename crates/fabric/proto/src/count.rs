@@ -14,7 +14,7 @@ use crate::{
     v1::{self, control_message, count::Body},
 };
 
-/// Puts a message into the field for its body. Gateways of 0.10.0 expect attendance in a field of its own.
+/// Puts a message into the field for its body. Attendance has a field of its own.
 pub(crate) fn encode(message: &CountMessage) -> control_message::Body {
     match message.body {
         CountBody::Query(_) | CountBody::Report(_) => control_message::Body::Count(message.into()),

@@ -16,12 +16,8 @@ use crate::{
 pub const PROTOCOL: u32 = 1;
 /// The oldest version of the link protocol that this gateway supports.
 pub const PROTOCOL_OLDEST: u32 = 1;
-/// The feature of gateways that read compressed batches. See `Batch` in the schema.
-/// All gateways have it, but those of 0.10.0 compress only for a peer that announces it.
-pub const BATCH_ZSTD: &str = "batch-zstd";
-/// The feature of gateways that keep the certificates of adverts. See `AdvertChain` in the schema.
-/// All gateways have it, but those of 0.10.0 refuse a peer that does not announce it.
-pub const ADVERT_CHAINS: &str = "advert-chains";
+/// All gateways have these features, but those of 0.11.0 refuse a peer that does not announce them.
+const FEATURES: [&str; 2] = ["advert-chains", "batch-zstd"];
 /// Length of a [`Token`], in bytes.
 pub const TOKEN_BYTES: usize = 16;
 
@@ -52,7 +48,7 @@ impl Greeting {
             hello,
             protocol: PROTOCOL,
             protocol_oldest: PROTOCOL_OLDEST,
-            features: BTreeSet::from([ADVERT_CHAINS, BATCH_ZSTD].map(str::to_owned)),
+            features: BTreeSet::from(FEATURES.map(str::to_owned)),
         }
     }
 

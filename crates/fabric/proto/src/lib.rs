@@ -44,9 +44,7 @@ mod statement;
 pub use control::{ControlIn, encode_control};
 pub use error::{FieldError, Problem};
 pub use frame::{decode_end, decode_sequenced, encode_end, encode_sequenced};
-pub use hello::{
-    ADVERT_CHAINS, BATCH_ZSTD, Greeting, PROTOCOL, PROTOCOL_OLDEST, TOKEN_BYTES, Token,
-};
+pub use hello::{Greeting, PROTOCOL, PROTOCOL_OLDEST, TOKEN_BYTES, Token};
 pub use origin::{Signed, origin_message, signed, with_origin};
 pub use outgoing::OutgoingFrame;
 pub use relayed::relayed_text;

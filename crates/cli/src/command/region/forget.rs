@@ -62,8 +62,7 @@ impl Args {
 
 pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     let scope = args.scope()?;
-    let wants_effect = scope != ForgetScope::Region;
-    let query = ForgetQuery { region: args.region.clone(), scope, wants_effect, by: who() };
+    let query = ForgetQuery { region: args.region.clone(), scope, by: who() };
     runtime()?.block_on(async {
         let mut asked = args.admin.connect().await?;
         let report = asked.report().await?;

@@ -19,11 +19,6 @@ pub enum Match<'a> {
 }
 
 impl AuditQuery {
-    /// Returns the wanted caller.
-    pub fn wanted_caller(&self) -> Option<&String> {
-        self.login.as_ref().or(self.caller.as_ref())
-    }
-
     /// Compares an event with everything in the query but its times.
     pub fn compare<'a>(&self, event: &'a AuditEvent) -> Match<'a> {
         if !self.id_ends.is_empty() {
@@ -31,7 +26,7 @@ impl AuditQuery {
             return Match::of(id.is_some_and(|end| self.id_ends.contains(end)));
         }
         let is_general = self.agent.is_none() && self.request.is_none() && self.node.is_none();
-        let is_unfiltered = is_general && self.wanted_caller().is_none();
+        let is_unfiltered = is_general && self.caller.is_none();
         match event {
             AuditEvent::Request(entry)
             | AuditEvent::Received(entry)
@@ -55,7 +50,7 @@ impl AuditQuery {
                 // An operator is described in words: `root (uid 0, pid 7)`.
                 let words = operator.split([' ', '(', ')', ',', '"']);
                 let is_quoted = |name: &String| name.contains(' ') && operator.contains(name);
-                let quoted = Match::of(self.wanted_caller().is_some_and(is_quoted));
+                let quoted = Match::of(self.caller.as_ref().is_some_and(is_quoted));
                 words.map(|word| self.of_caller(word)).fold(quoted, Match::max)
             }
             // The outcome of a request is a part of that request.
@@ -86,7 +81,7 @@ impl AuditQuery {
     /// Compares a caller id such as `choria=ann.lee.mcollective` with the wanted name, which may be
     /// the whole id, `ann.lee.mcollective` or `ann.lee`.
     fn of_caller<'a>(&self, caller: &'a str) -> Match<'a> {
-        let Some(name) = self.wanted_caller() else { return Match::Yes };
+        let Some(name) = self.caller.as_ref() else { return Match::Yes };
         let certificate = caller.split_once('=').map_or(caller, |(_, certificate)| certificate);
         if caller == name || certificate == name {
             return Match::Yes;
@@ -160,8 +155,6 @@ mod tests {
             let event = AuditEvent::Request(Box::new(request(caller, AuditedTarget::All)));
             assert_eq!(of_caller(name).compare(&event), expected, "{name} and {caller}");
         }
-        let of_0_10 = AuditQuery { login: Some("ann.lee".to_owned()), ..of_caller("ann") };
-        assert_eq!(of_0_10.wanted_caller().unwrap(), "ann.lee");
     }
 
     #[test]

@@ -41,7 +41,7 @@ pub struct RegionsFacts {
     /// The regions whose callers are not vouched for because of their name, with the reason.
     pub unvouched: BTreeMap<RegionId, String>,
     /// True if the gateway carries nothing because its own region has lapsed. `exclusion` does not
-    /// have this reason, because commands of 0.10.0 could not read it.
+    /// have this reason.
     pub lapsed: bool,
     /// The siblings that have sent entries which this gateway cannot accept, with their regions.
     pub disputes: BTreeMap<GatewayId, BTreeSet<RegionId>>,

@@ -18,10 +18,10 @@ pub enum Release {
 }
 
 impl Release {
-    /// Returns true if gateways with this version are too old for a link.
+    /// Returns true if gateways and commands with this version are too old to work with this release.
     #[must_use]
     pub fn is_refused(version: &str) -> bool {
-        is_before(7, version)
+        is_before(11, version)
     }
 
     /// Returns true if a report with this version has each halt in force. Reports in older archives
@@ -58,11 +58,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_releases_before_0_7_are_refused() {
-        for version in ["0.1.0", "0.5.0", "0.6.0", "0.6.1-rc.1"] {
+    fn only_releases_before_0_11_are_refused() {
+        for version in ["0.1.0", "0.5.0", "0.10.0", "0.10.1-rc.1"] {
             assert!(Release::is_refused(version), "{version}");
         }
-        for version in ["0.7.0", "0.10.0", "0.60.0", "1.0.0", Release::Current.version()] {
+        for version in ["0.11.0", "0.60.0", "0.100.0", "1.0.0", Release::Current.version()] {
             assert!(!Release::is_refused(version), "{version}");
         }
     }

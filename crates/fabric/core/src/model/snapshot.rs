@@ -319,7 +319,7 @@ pub struct MemberView {
     /// its links.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub observes: bool,
-    /// True if its address is known, and it has not been lost. Commands of 0.10.0 need this field.
+    /// True if its address is known, and it has not been lost. Commands of 0.11.0 need this field.
     #[serde(rename = "gossip")]
     pub is_member: bool,
     /// The source of its address; `None` if no source reports it now, and in reports of 0.2.0.

@@ -134,7 +134,7 @@ impl<'a> Search<'a> {
             let is_wanted = |id: &str| id.contains('\\') || id_ends.contains(id_end(id));
             return field(text, Key::RequestId).is_some_and(is_wanted);
         }
-        let mut names = [self.query.wanted_caller(), agent.as_ref(), request.as_ref()].into_iter();
+        let mut names = [self.query.caller.as_ref(), agent.as_ref(), request.as_ref()].into_iter();
         let lacks = |name: &String| !name.contains(['"', '\\']) && !text.contains(name.as_str());
         let is_request =
             matches!(field(text, Key::Event), Some("request" | "received" | "claimed"));

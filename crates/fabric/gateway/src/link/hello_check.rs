@@ -2,7 +2,7 @@
 
 use antiphon_core::{DialTarget, Release};
 use antiphon_identity::PeerIdentity;
-use antiphon_proto::{ADVERT_CHAINS, BATCH_ZSTD, Greeting, v1};
+use antiphon_proto::{Greeting, v1};
 
 use super::setup_error::SetupError;
 
@@ -29,8 +29,7 @@ pub(crate) fn accept_hello(
         );
         return Err(SetupError::refused("version", detail));
     }
-    let has_features = [ADVERT_CHAINS, BATCH_ZSTD].iter().all(|name| peer.features.contains(*name));
-    if !has_features || Release::is_refused(&peer.hello.version) {
+    if Release::is_refused(&peer.hello.version) {
         return Err(SetupError::Outdated { gateway: peer.hello.gateway });
     }
     other_than_us(own, &peer)?;

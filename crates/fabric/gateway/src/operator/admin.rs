@@ -10,12 +10,12 @@ mod sudo;
 use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
 
 use antiphon_admin::{
-    ForgetScope, Purpose, Question, ReloadQuery, Right, Rights, Topic, orders::OrderWithTerms,
-    regions::ListFile,
+    ForgetScope, OUTDATED, Purpose, Question, ReloadQuery, Right, Rights, Topic,
+    orders::OrderWithTerms, regions::ListFile,
 };
 use antiphon_core::{
-    AskFailure, DrainEnd, DrainStart, FOREVER, OrderError, OrderGiven, OrderTerms, RequestsQuery,
-    Stop,
+    AskFailure, DrainEnd, DrainStart, FOREVER, OrderError, OrderGiven, OrderTerms, Release,
+    RequestsQuery, Stop,
 };
 use antiphon_proto::admin_v1::{
     ApplyPolicyReply, ApplyPolicyRequest, AskReply, AskRequest, AwaitDrainReply, AwaitDrainRequest,
@@ -210,6 +210,9 @@ impl Admin for Service {
         request: Request<SnapshotRequest>,
     ) -> Result<Response<SnapshotReply>, Status> {
         authorize(&request, Topic::Report.right())?;
+        if Release::is_refused(&request.get_ref().release) {
+            return Err(Status::failed_precondition(format!("this command {OUTDATED}")));
+        }
         let report = self.shell.report().await.map_err(gone)?;
         let json = to_json(&*report)?;
         Ok(Response::new(SnapshotReply { json }))

@@ -87,7 +87,7 @@ impl Shell {
         }
     }
 
-    /// Returns false for the advert of an outdated gateway, which one of 0.10.0 may relay.
+    /// Returns false for the advert of an outdated gateway, which one of 0.11.0 may relay.
     fn accepts_release_of(&mut self, Advert { draft, .. }: &Advert) -> bool {
         let is_outdated = draft.is_of_refused_release();
         if is_outdated {

@@ -156,9 +156,6 @@ fn traced(tracing: Tracing) -> Action {
         Some(ProbeEnd::Turned) | None => turned.and_then(|hop| hop.next.clone()),
         Some(ProbeEnd::Arrived | ProbeEnd::NoWay | ProbeEnd::Dropped(_)) => None,
     };
-    // A gateway that has handled the probe is not silent. Those of 0.10.0 name one, because they
-    // report the next gateway on the way back.
-    let silent = silent.filter(|next| hops.iter().all(|hop| hop.gateway != *next));
     let skews = skews.unwrap_or_default();
     let trace = Trace { to, ended, took, hops, silent, skews, timeout };
     Action::Traced { asked, trace: Box::new(trace) }

@@ -99,15 +99,6 @@ fn a_trace_without_answers_names_the_silent_gateway() {
 }
 
 #[test]
-fn trace_never_names_a_gateway_that_handled_the_probe_as_silent() {
-    let mut bench = Bench::new();
-    let sent = probes(&trace(&mut bench, "us"));
-    bench.handle(returned(sent[0].clone(), ProbeEnd::Turned, Some("eu-1")));
-    let trace = traced(&bench.wait(2)).unwrap();
-    assert_eq!((trace.ended, trace.silent), (Some(ProbeEnd::Turned), None));
-}
-
-#[test]
 fn probe_that_turns_in_transit_names_the_next_gateway_on_the_way_out() {
     let mut bench = Bench::with(Config { transit: true, ..config("eu", "eu-1") });
     let adverts = vec![topology_of("ap-1", "ap", "eu-1"), offer_of("ap-1", "ap")];

@@ -118,15 +118,7 @@ async fn a_protocol_that_we_do_not_speak_is_refused() {
 #[tokio::test]
 async fn an_outdated_gateway_is_refused_with_advice_whichever_side_dials() {
     is_refused_as_outdated(|own| *own = recorded_hello(&own.hello.endpoint)).await;
-    is_refused_as_outdated(|own| own.hello.version = "0.6.0".to_owned()).await;
-    is_refused_as_outdated(|own| {
-        own.features.remove(antiphon_proto::ADVERT_CHAINS);
-    })
-    .await;
-    is_refused_as_outdated(|own| {
-        own.features.remove(antiphon_proto::BATCH_ZSTD);
-    })
-    .await;
+    is_refused_as_outdated(|own| own.hello.version = "0.10.0".to_owned()).await;
 }
 
 /// Returns the hello of 0.1.0, with another address.
@@ -143,7 +135,7 @@ async fn is_refused_as_outdated(age: fn(&mut antiphon_proto::Greeting)) {
     let authority = Authority::new();
     let mut us = Side::over_tls("us-1", authority.tls("us-1"), |_, _| {}).await;
     let mut old = Side::over_tls("eu-1", authority.tls("eu-1"), move |own, _| age(own)).await;
-    let advice = "version: eu-1 runs 0.6.0 or earlier: upgrade it to 0.10.0 first";
+    let advice = "version: eu-1 runs 0.10.0 or earlier: upgrade it to 0.11.0 first";
     let is_reported =
         |event| matches!(event, LinkEvent::Outdated { gateway } if gateway.as_str() == "eu-1");
 
