@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use antiphon_admin::regions::{ListedGateway, RegionList, denied};
+use antiphon_admin::regions::{Description, ListedGateway, RegionList, denied};
 use antiphon_core::{Endpoint, GatewayId, RegionId};
 use antiphon_identity::key_of;
 use antiphon_wire::wildcard::matches_ignoring_case;
