@@ -1,5 +1,6 @@
 //! A user who is not root follows the printed advice, and every node runs a job exactly once.
 
+mod advice;
 mod changing;
 mod cron;
 mod grouped;

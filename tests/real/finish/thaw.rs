@@ -30,7 +30,7 @@ fn cron_entry(schedule: &str) -> String {
 }
 
 /// Returns the printed command that contains this text.
-fn advised(ended: &Ended, text: &str) -> String {
+pub(super) fn advised(ended: &Ended, text: &str) -> String {
     let line = ended.err.lines().find(|line| line.contains(text)).expect(&ended.err);
     line.split_once(": antiphon").map_or(line.to_owned(), |(_, rest)| format!("antiphon{rest}"))
 }
@@ -67,7 +67,7 @@ impl Fleet {
         self.nodes.get_mut(node).unwrap().start().unwrap();
     }
 
-    async fn expect_in_shell(&self, script: &str, code: i32) -> Ended {
+    pub(super) async fn expect_in_shell(&self, script: &str, code: i32) -> Ended {
         let ended = self.user.run_as_cron(script).await;
         println!("$ {script}\n{}{}", ended.out, ended.err);
         assert_eq!(ended.code, Some(code), "{script}");
@@ -110,20 +110,17 @@ async fn each_node_ends_as_it_began() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn procedure_keeps_a_newer_lock_and_accepts_an_enabled_node() {
+async fn thaw_keeps_a_newer_lock_and_accepts_an_enabled_node() {
     let fleet = Fleet::with_lock_files().await;
-    let check = documented("antiphon req puppet status", "--from-job");
     let thaw = documented("antiphon req puppet enable", "--from-job");
     fleet.expect_in_shell(&documented("antiphon req puppet disable", FREEZE), 0).await;
     fs::write(fleet.lock_file(LOCKED), OLDER_LOCK).unwrap();
     fs::remove_file(fleet.lock_file("n2.eu.example.net")).unwrap();
 
-    let shown = fleet.expect_in_shell(&check, 0).await;
-    assert!(shown.out.contains("Bob is debugging"), "{shown:#?}");
-    let listed = format!("{check} --senders > keep.txt && cat keep.txt");
-    assert_eq!(fleet.expect_in_shell(&listed, 0).await.out, format!("{LOCKED}\n"));
-    fleet.expect_in_shell(&format!("{thaw} --except keep.txt"), 0).await;
+    let warned = fleet.expect_in_shell(&thaw, 1).await;
 
+    assert!(warned.err.contains("Bob is debugging"), "{warned:#?}");
+    fleet.expect_in_shell(&thaw, 0).await;
     assert_eq!(fleet.locked_nodes(), [LOCKED]);
 }
 

@@ -159,14 +159,16 @@ async fn prepare(
     discovery.take_input(&filter?, Effect::Reads, console, environment).await
 }
 
-/// Does the same as [`prepare`] for a command that acts.
+/// Does the same as [`prepare`] for a command that runs an action.
 async fn prepare_action(
     discovery: &mut DiscoveryArgs,
     filter: Result<Filter, CommandError>,
+    is_change: bool,
     console: &mut Console,
     environment: &Environment,
 ) -> Result<(), CommandError> {
-    discovery.take_input(&filter?, Effect::Acts, console, environment).await
+    let effect = if is_change { Effect::Changes } else { Effect::Acts };
+    discovery.take_input(&filter?, effect, console, environment).await
 }
 
 /// Prints the error, if there is one, and returns the exit code.

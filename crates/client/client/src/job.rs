@@ -43,6 +43,7 @@ mod header;
 mod holder;
 mod inheritance;
 mod labels;
+mod locks;
 mod name;
 mod nodes;
 mod open;
@@ -77,6 +78,8 @@ pub(crate) use folder::{Folder, has_chosen_name, is_stored, name_of_stored};
 pub(crate) use header::{Definition, Header, Inputs};
 pub(crate) use holder::Locks;
 pub(crate) use inheritance::{Inheritance, Origin, stored_origin};
+pub(crate) use labels::Labels;
+pub(crate) use locks::FREEZE;
 pub(crate) use name::JobName;
 pub(crate) use open::{JobSettings, Work};
 use overview::CacheEntry;
@@ -127,6 +130,8 @@ pub(crate) struct Job {
     brakes: Brakes,
     /// True if a node has refused or failed to report the state of an earlier task to this command.
     has_unreported_task: bool,
+    /// True if the command has left out nodes of a thaw, because they have another lock than the freeze's.
+    has_found_other_locks: bool,
     /// True if the command has sent its action to a node.
     has_sent: bool,
     /// True if the command has finished the job.
@@ -178,8 +183,8 @@ impl Job {
         self.header.as_ref().map(Header::action).or(self.work.as_ref().map(|work| &*work.action))
     }
 
-    /// Returns false for a job that began before 0.12.0. Such a job sorts a list for `--limit`, tasks and playbooks.
-    pub(crate) fn keeps_order_of_lists(&self) -> bool {
+    /// Returns false for a job that began before 0.12.0. Such a job keeps the order of its nodes, and its stop rule.
+    pub(crate) fn is_of_0_12(&self) -> bool {
         self.header.is_none()
             || self.definition().is_some_and(|it| it.revision >= Some(Revision::V0_12))
     }

@@ -23,7 +23,7 @@ pub(crate) enum MissedChange {
     None,
     /// A node is offline, and only that node could tell whether it matches the filter.
     Possible,
-    /// A node is offline, and the command was meant for it.
+    /// The command was meant for a node that is offline or silent, or for a site that is away.
     Certain,
 }
 
@@ -141,7 +141,9 @@ impl Shortfall {
     /// Returns true if missed nodes are reported even without a terminal, where any message makes cron
     /// send mail.
     pub(crate) fn must_report(&self) -> bool {
-        self.is_certain() || (self.is_strict && !self.missed.nodes.is_empty())
+        self.is_certain()
+            || self.missed_change == MissedChange::Certain
+            || (self.is_strict && !self.missed.nodes.is_empty())
     }
 
     /// Returns true if a known node or a whole region was missed.

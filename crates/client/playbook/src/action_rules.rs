@@ -12,30 +12,59 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
+use crate::{Revision, Rules};
+
 /// The inputs of a request, or the outputs of a reply.
 type Data = Map<String, Value>;
 
 /// The special actions, each with its agent and its name.
 const SPECIAL_ACTIONS: &[(&str, &str, ActionRules)] = &[
-    ("package", "install", ActionRules { is_already_so: is_installed, ..ORDINARY }),
-    ("package", "uninstall", ActionRules { is_already_so: is_uninstalled, ..ORDINARY }),
+    (
+        "package",
+        "install",
+        ActionRules {
+            is_already_so: is_installed,
+            already_so_message: Some("Package is already installed"),
+            ..PACKAGE_CHANGE
+        },
+    ),
+    ("package", "purge", ActionRules { already_so_message: Some(NO_PACKAGE), ..PACKAGE_CHANGE }),
+    (
+        "package",
+        "uninstall",
+        ActionRules {
+            is_already_so: is_uninstalled,
+            already_so_message: Some(NO_PACKAGE),
+            ..PACKAGE_CHANGE
+        },
+    ),
+    (
+        "package",
+        "update",
+        ActionRules { not_applicable_message: Some(NO_PACKAGE), ..PACKAGE_CHANGE },
+    ),
     ("puppet", "enable", ActionRules { already_so_message: Some("Already enabled"), ..ORDINARY }),
     ("puppet", "runonce", ActionRules { followed: Some(FollowedKind::PuppetRun), ..ORDINARY }),
-    ("service", "restart", ActionRules { failure: Some(SERVICE_FAILURE), ..ORDINARY }),
+    ("service", "restart", SERVICE_START),
     (
         "service",
         "start",
         ActionRules {
-            failure: Some(SERVICE_FAILURE),
             is_already_so: |_, outputs| has_status(outputs, "running"),
             already_so_message: Some("Service is already running"),
-            ..ORDINARY
+            ..SERVICE_START
         },
     ),
     (
         "service",
         "stop",
-        ActionRules { is_already_so: |_, outputs| has_status(outputs, "stopped"), ..ORDINARY },
+        ActionRules {
+            failure: Some(STOP_FAILURE),
+            stops_batches_since: Some(Revision::V0_12),
+            is_already_so: |_, outputs| has_status(outputs, "stopped"),
+            already_so_message: Some("Service is already stopped"),
+            ..ORDINARY
+        },
     ),
     (
         "shell",
@@ -43,6 +72,7 @@ const SPECIAL_ACTIONS: &[(&str, &str, ActionRules)] = &[
         ActionRules {
             failure: Some(COMMAND_FAILURE),
             answer_output: Some("exitcode"),
+            stops_batches_since: Some(Revision::V0_11),
             // Choria's agent sends this instead of output that is not UTF-8.
             lost_result_message: Some("Cannot decode output"),
             followed: Some(FollowedKind::ShellRun),
@@ -79,11 +109,28 @@ pub(crate) const ORDINARY: ActionRules = ActionRules {
     reply_time: ReplyTime::Declared,
     is_already_so: |_, _| false,
     already_so_message: None,
+    not_applicable_message: None,
+    stops_batches_since: None,
+};
+const PACKAGE_CHANGE: ActionRules =
+    ActionRules { stops_batches_since: Some(Revision::V0_12), ..ORDINARY };
+const SERVICE_START: ActionRules = ActionRules {
+    failure: Some(START_FAILURE),
+    stops_batches_since: Some(Revision::V0_11),
+    ..ORDINARY
 };
 
-const COMMAND_FAILURE: FailureRule =
-    FailureRule { outputs: &["exitcode", "success"], find: command_failure };
-const SERVICE_FAILURE: FailureRule = FailureRule { outputs: &["status"], find: service_failure };
+const NO_PACKAGE: &str = "Package is not present on the system";
+
+const COMMAND_FAILURE: FailureRule = FailureRule {
+    outputs: &["exitcode", "success"],
+    find: command_failure,
+    since: Revision::V0_10,
+};
+const START_FAILURE: FailureRule =
+    FailureRule { outputs: &["status"], find: start_failure, since: Revision::V0_10 };
+const STOP_FAILURE: FailureRule =
+    FailureRule { outputs: &["status"], find: stop_failure, since: Revision::V0_12 };
 
 /// The time that an agent needs to end a command after its `timeout`, and to reply.
 const ENDING_TIME: Duration = Duration::from_secs(10);
@@ -108,14 +155,20 @@ pub struct ActionRules {
     is_already_so: fn(&Data, &Data) -> bool,
     /// The end of the message with which a node refuses the action, because it has the desired state.
     already_so_message: Option<&'static str>,
+    /// The same for a node to which the action does not apply.
+    not_applicable_message: Option<&'static str>,
+    /// The first revision whose jobs stop their batches without `--stop-at`, once most nodes have failed.
+    pub stops_batches_since: Option<Revision>,
 }
 
 /// The rule that finds a failure in a reply with status 0.
 #[derive(Clone, Copy, Debug)]
 struct FailureRule {
-    /// The outputs that `find` reads.
+    /// The outputs that `find` reads. A step's own condition on the first one replaces the rule.
     outputs: &'static [&'static str],
     find: fn(&Data) -> Option<String>,
+    /// The first revision whose playbooks have the rule.
+    since: Revision,
 }
 
 /// A kind of work that can be followed to its end.
@@ -172,9 +225,14 @@ impl ActionRules {
         self.lost_result_message.is_some_and(|message| error.starts_with(message))
     }
 
-    /// Returns true if the outputs of a reply can show a failure.
-    pub fn judges_outputs(&self) -> bool {
-        self.failure.is_some()
+    /// Returns true if the outputs of a reply can fail a step that has conditions on these outputs.
+    pub fn judges_step<'o>(&self, rules: Rules, mut tested: impl Iterator<Item = &'o str>) -> bool {
+        let Some(failure) = self.failure else { return false };
+        // Until 0.11.0, any condition replaced the rule.
+        if !rules.are_of_0_12() {
+            return failure.since < Revision::V0_12 && tested.next().is_none();
+        }
+        !tested.any(|output| failure.outputs.first() == Some(&output))
     }
 
     /// Returns true if a node replies at once, and only polls show how its work ends.
@@ -209,6 +267,11 @@ impl ActionRules {
     /// Returns true if the message of a refusal shows that the node has the desired state.
     pub fn reports_already_so(&self, message: &str) -> bool {
         self.already_so_message.is_some_and(|end| message.ends_with(end))
+    }
+
+    /// Returns true if the message of a refusal shows that the action does not apply to the node.
+    pub fn reports_not_applicable(&self, message: &str) -> bool {
+        self.not_applicable_message.is_some_and(|end| message.ends_with(end))
     }
 }
 
@@ -247,7 +310,15 @@ fn command_failure(outputs: &Data) -> Option<String> {
     }
 }
 
-fn service_failure(outputs: &Data) -> Option<String> {
+fn stop_failure(outputs: &Data) -> Option<String> {
+    if has_status(outputs, "running") {
+        Some("the service is still running".to_owned())
+    } else {
+        None
+    }
+}
+
+fn start_failure(outputs: &Data) -> Option<String> {
     let reason =
         "the service is stopped; for a one-shot unit, use shell run, or expect in a playbook";
     has_status(outputs, "stopped").then(|| reason.to_owned())
@@ -293,12 +364,13 @@ mod tests {
     }
 
     #[test]
-    fn stopped_service_fails_only_a_start_or_restart() {
+    fn service_fails_unless_it_ends_in_the_wanted_state() {
         for (action, status, has_failed) in [
             ("start", "stopped", true),
             ("restart", "stopped", true),
             ("restart", "running", false),
             ("stop", "stopped", false),
+            ("stop", "running", true),
             ("status", "stopped", false),
         ] {
             let reason = failure("service", action, &json!({"status": status}));

@@ -30,7 +30,7 @@ impl Playbook {
         value: &Value,
     ) -> Result<(), String> {
         let is_restricted = input.matches.is_some() || !input.one_of.is_empty();
-        if is_restricted || !self.rules.keeps_inputs_literal() {
+        if is_restricted || !self.rules.are_of_0_12() {
             return Ok(());
         }
         let (placeholder, text) = (format!("inputs.{name}"), as_text(value));

@@ -143,7 +143,7 @@ impl Request {
         let mut expanded = self.expand(values);
         if let (Self::Webhook { url: written, .. }, Self::Webhook { url, .. }) =
             (self, &mut expanded)
-            && rules.keeps_inputs_literal()
+            && rules.are_of_0_12()
         {
             *url = expand_url(written, values);
         }

@@ -16,7 +16,7 @@ pub struct Rules {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub follows_only_if_written: bool,
     /// True for the new runs of a job that 0.11.0 or an earlier release has created. Their inputs are neither
-    /// checked for scripts nor encoded for URLs.
+    /// checked for scripts nor encoded for URLs, and their replies are judged as in that release.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub trusts_inputs: bool,
 }
@@ -50,8 +50,8 @@ impl Rules {
         }
     }
 
-    /// Returns true if inputs must not become code, or a part of a URL's syntax.
-    pub(crate) fn keeps_inputs_literal(self) -> bool {
+    /// Returns true if the run and its job both began with 0.12.0 or later.
+    pub(crate) fn are_of_0_12(self) -> bool {
         self.revision >= Revision::V0_12 && !self.trusts_inputs
     }
 

@@ -17,6 +17,7 @@ use antiphon_playbook::Count;
 use antiphon_text::read_text;
 use antiphon_wire::Identity;
 
+pub(super) use first::command_for_list;
 pub(super) use revisit::Revisit;
 pub(super) use search::{add_retried, add_search};
 pub(super) use selection::{selection, selection_of_command};
@@ -84,12 +85,16 @@ pub(super) async fn open(
     let mut first = Box::pin(FirstJob::read(&work, wanted, session)).await?;
     let mut open = open_after(first.as_mut(), work, access, session).await?;
     let Some(mut first) = first else { return Ok(open) };
+    let note = first.note_on_unchecked_locks(&open.job, session.console);
     open.inherited = first.take_selected();
     if matches!(access, Access::Append) {
         Box::pin(first.seal(session)).await?;
     }
     first.drop_note_if_quiet(&open.job, session.console);
     open.warning = first.warning(&open.job);
+    if !open.job.progress().is_finished() {
+        open.warning.extend(note);
+    }
     Ok(open)
 }
 

@@ -26,7 +26,7 @@ use crate::cli::console::Console;
 use crate::environment::Environment;
 use crate::job::{Folder, Job, JobError, JobName, Locks, Overview, State, Successor};
 use crate::one_line;
-use crate::report::outcome::{end_of_hold, undos};
+use crate::report::outcome::{Step, undos};
 use crate::report::render::Layout;
 use crate::run::playbook::Store;
 use crate::text::some_nodes;
@@ -234,14 +234,14 @@ fn report_hold(job: &Job, was_held: bool, console: &mut Console) {
         return;
     };
     console.say(&match summary.held_by {
-        Some(_) => format!("The job is still held. {}", end_of_hold(&summary.name, job.progress())),
+        Some(_) => Step::EndHold.text(&summary.name, job.progress()),
         None => "The job is no longer held, so its next run continues the playbook".to_owned(),
     });
 }
 
 /// Reminds the user of the steps that are left to undo, because no retry or dismissal undoes them.
 fn report_undos(job: &Job, console: &mut Console) {
-    undos(job.progress()).iter().for_each(|line| console.warn(line));
+    undos(job.progress()).iter().for_each(|step| console.warn(&step.text("", job.progress())));
 }
 
 /// Returns the first names of nodes, for a message.

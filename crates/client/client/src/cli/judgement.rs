@@ -64,8 +64,8 @@ pub(super) struct Reach {
     pub(super) unasked: BTreeMap<String, Unasked>,
     /// True if the search has conditions that only a node can check, so that a missed one may not match.
     pub(super) has_conditions: bool,
-    /// True if the search is for all nodes or for all with one agent, which the regions' lists can tell.
-    is_for_all_listed: bool,
+    /// True if the regions' lists show which nodes match: the filter has only names, patterns and one agent.
+    is_judged_by_lists: bool,
     /// The regions whose gateways only observe.
     observed: BTreeSet<String>,
     /// True if routes had to count instead of receipts.
@@ -120,8 +120,10 @@ impl Reach {
         *is_for_all = listed.is_none() && Filter { agent: Vec::new(), ..filter.clone() }.is_empty();
         let mut agents: BTreeSet<_> = filter.agent.iter().map(String::as_str).collect();
         agents.retain(|agent| !Filter::COMMON_AGENTS.contains(agent));
-        self.is_for_all_listed =
-            *is_for_all && agents.len() <= 1 && !agents.iter().any(|agent| agent.starts_with('/'));
+        let by_node = Filter { agent: Vec::new(), identity: Vec::new(), ..filter.clone() };
+        self.is_judged_by_lists = by_node.is_empty()
+            && agents.len() <= 1
+            && !agents.iter().any(|agent| agent.starts_with('/'));
         missed.retain_identities(&filter.identity);
         if let Some(listed) = listed {
             let listed: BTreeSet<_> = listed.iter().map(Identity::as_str).collect();
@@ -134,11 +136,23 @@ impl Reach {
     pub(super) fn note_change(&mut self) {
         let shortfall = &mut self.shortfall;
         let counts = |region: &String| !shortfall.allows(region) && !self.observed.contains(region);
-        let mut regions = shortfall.missed.nodes.iter();
-        if regions.any(|(region, nodes)| nodes.has_absent() && counts(region)) {
-            shortfall.missed_change =
-                if self.is_for_all_listed { MissedChange::Certain } else { MissedChange::Possible };
-        }
+        let regions = shortfall.missed.nodes.iter().filter(|(region, _)| counts(region));
+        let evidence = regions.map(|(_, nodes)| {
+            // Numbers do not show whether a node matches a pattern.
+            let has_match =
+                nodes.names().next().is_some() || (shortfall.is_for_all && nodes.unnamed() > 0);
+            if self.is_judged_by_lists && has_match {
+                MissedChange::Certain
+            } else if nodes.has_absent() {
+                MissedChange::Possible
+            } else {
+                MissedChange::None
+            }
+        });
+        let lacks_site = shortfall.is_for_all
+            && shortfall.regions().away.iter().any(|site| counts(&site.region));
+        shortfall.missed_change =
+            if lacks_site { MissedChange::Certain } else { evidence.max().unwrap_or_default() };
     }
 
     /// Stops relying on the regions' lists of nodes, because the user has listed all that count.

@@ -2,9 +2,13 @@
 
 use super::FormatArgs;
 use crate::cli::console::Console;
+use crate::job::Job;
 use crate::report::outcome::unreported_nodes;
 use crate::shortfall::Shortfall;
-use crate::text::message_line;
+use crate::text::{message_line, some_nodes};
+
+/// The maximum number of nodes to name before the first batch.
+const NAMED: usize = 10;
 
 /// The reader of standard output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,5 +38,15 @@ pub(super) fn name_nodes(shortfall: &Shortfall, reader: Reader, console: &mut Co
             }
             Reader::Program => console.say(&line),
         }
+    }
+}
+
+/// Names the offline nodes before the first batch, while the user can still decide that the others must stay up.
+pub(super) fn name_before_batches(shortfall: &Shortfall, job: &Job, console: &mut Console) {
+    // In these cases, the command writes to standard error anyway, so cron sends no further mail.
+    let is_read = console.progress || shortfall.must_report() || job.is_named_by_job_option();
+    let nodes = some_nodes(shortfall.missed.names(), NAMED);
+    if is_read && !nodes.is_empty() {
+        console.warn(&format!("these nodes are offline, and are in no batch: {nodes}"));
     }
 }

@@ -24,6 +24,7 @@ use super::failed_result::is_failed_result;
 use super::job::FROM_JOB;
 use super::{CommandError, DiscoveryArgs};
 use crate::cli::console::Console;
+use crate::connection::client::is_empty;
 use crate::discovery::{ListKind, list_kind};
 use crate::environment::Environment;
 use crate::text::is_plain_name;
@@ -107,17 +108,23 @@ impl DiscoveryArgs {
         }
         if self.method.is_some() || self.query.is_some() {
             return match effect {
-                Effect::Acts => refuse_list("--dm or --query", environment),
+                Effect::Acts | Effect::Changes => refuse_list("--dm or --query", environment),
                 Effect::Reads => Ok(()),
             };
         }
-        let meaning = meaning::of(look(console).await, filter, effect);
+        let input = look(console).await;
+        let meaning = meaning::of(input, filter, effect);
         if environment.options.from_job.is_some() {
             if matches!(meaning, Ok(Meaning::Doubtful | Meaning::Unrelated)) {
                 return Ok(());
             }
             let problem = "selects the nodes, so those on standard input would be ignored; add < /dev/null to accept that";
             return Err(CommandError::Option { option: FROM_JOB, problem: problem.to_owned() });
+        }
+        // The list may only be slow. A change must not reach all nodes for that reason.
+        let is_unfiltered_change = effect == Effect::Changes && is_empty(filter);
+        if is_unfiltered_change && input.content == Piped::Silence && upstream::has_writer() {
+            return Err(CommandError::UnknownInput);
         }
         match meaning? {
             Meaning::List => self.method = Some("stdin".to_owned()),

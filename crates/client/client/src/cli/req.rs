@@ -5,6 +5,7 @@ mod help;
 mod logs;
 mod print;
 mod run;
+mod thaw;
 mod wait;
 mod warnings;
 
@@ -160,7 +161,9 @@ impl ReqArgs {
         let prepared = match planned {
             Ok(plan) if plan.is_for_any_node() => refuse_list("the broker", environment),
             Ok(plan) => {
-                prepare_action(&mut self.discovery, Ok(plan.filter()), console, environment).await
+                let (filter, is_change) = (plan.wanted.filter, plan.wanted.is_change);
+                prepare_action(&mut self.discovery, Ok(filter), is_change, console, environment)
+                    .await
             }
             Err(error) => Err(error),
         };

@@ -32,7 +32,8 @@ impl Job {
         self.brakes.stop_rule = rule;
         // A node whose result the command fetches counts as its own. Otherwise its success would make room
         // for a new failure.
-        let earlier = self.failures() - self.progress.followable(State::Silent);
+        let own = self.progress.followable(State::Silent) + self.progress.retried_failures();
+        let earlier = self.failures() - own;
         self.brakes.ignored_failures = if counts_all_runs { 0 } else { earlier };
         self.update_allowed_failures();
     }
@@ -56,14 +57,41 @@ impl Job {
         Some(stop.earlier.saturating_sub(self.brakes.ignored_failures))
     }
 
-    /// Returns true if the job is stopped, and stays so even if all results that it can fetch are good.
+    /// Returns true if the job is stopped, and stays so even if all results that it can fetch are good. A
+    /// retry may end that too.
     pub(super) fn stays_stopped(&self) -> bool {
+        if self.progress.retried_failures() > 0 {
+            return false;
+        }
         let silent = self.progress.followable(State::Silent);
         let running = self.progress.followable(State::Running);
         self.stop_at().is_some_and(|stop| {
             StopAt { earlier: stop.earlier.saturating_sub(silent), ..stop }
                 .is_exceeded(0, silent + running)
         })
+    }
+
+    /// Returns true if the failure of most nodes has kept the job from some of the others.
+    pub(crate) fn is_stopped_by_majority(&self) -> bool {
+        self.majority_rule().is_some()
+            && self.excess_failures().is_some()
+            && (self.has_pending_nodes()
+                || (self.has_earlier_runs() && self.progress.needs_search()))
+    }
+
+    /// Divides the chosen nodes into batches. If failures have stopped the job, its retried nodes share none with
+    /// others, which must not get the action before the repair has worked.
+    pub(crate) fn batches<'n>(&self, nodes: &'n [Identity], size: usize) -> Vec<&'n [Identity]> {
+        let is_stopped = self.excess_failures().is_some();
+        let is_alone = |node: &&Identity| is_stopped && self.progress.is_retried_failure(node);
+        let (retried, others) = nodes.split_at(nodes.iter().take_while(is_alone).count());
+        retried.chunks(size.max(1)).chain(others.chunks(size.max(1))).collect()
+    }
+
+    /// Returns true if failures keep a batch from starting. They never keep retried nodes from doing so.
+    pub(crate) fn must_not_start(&self, batch: &[Identity]) -> bool {
+        self.excess_failures().is_some()
+            && !batch.iter().all(|node| self.progress.is_retried_failure(node))
     }
 
     /// Returns the rule that stops the job, with the results of all its runs so far.
@@ -88,7 +116,11 @@ impl Job {
     /// Returns the number of failed nodes that count as successes without `--stop-at`, because they have
     /// refused the action only for being in the desired state.
     fn already_so(&self) -> usize {
-        self.majority_rule().map_or(0, |_| self.progress.nodes_with(Remark::AlreadySo).count())
+        self.excused_without_stop_at(Remark::AlreadySo)
+    }
+
+    fn excused_without_stop_at(&self, remark: Remark) -> usize {
+        self.majority_rule().map_or(0, |_| self.progress.nodes_with(remark).count())
     }
 
     /// Returns true if `--limit` keeps the job from asking any node that it has not asked before.
@@ -99,8 +131,9 @@ impl Job {
     /// Returns those of the askable nodes that a run asks, in order. Retried nodes have kept their place
     /// within the limit. They come first, so that a repair that has not worked stops the job again.
     pub(crate) fn choose(&self, nodes: Vec<Identity>, pick: Pick) -> Vec<Identity> {
-        let (chosen, new): (Vec<_>, Vec<_>) =
+        let (mut chosen, new): (Vec<_>, Vec<_>) =
             nodes.into_iter().partition(|node| self.progress.was_asked(node));
+        chosen.sort_by_key(|node| !self.progress.is_retried_failure(node));
         let Some(room) = self.room() else { return [chosen, new].concat() };
         // A node that could not prepare a task would otherwise take the canary's place in each run.
         let (hindered, fresh): (Vec<_>, Vec<_>) =
@@ -125,16 +158,18 @@ impl Job {
 
     /// Returns the number of nodes in trouble. A task that has outlasted `--timeout` counts like a silent
     /// node, because it may still fail. A Puppet run that is within its time limit does not count, and
-    /// neither does a node on which Puppet is disabled, or keeps its cached catalog.
+    /// neither does a node on which Puppet is disabled, or keeps its cached catalog. A retried node counts
+    /// until it has succeeded or is dismissed.
     fn failures(&self) -> usize {
         let progress = &self.progress;
         let troubled = progress.count(|state| {
             matches!(state, State::Failed | State::Undone | State::Silent | State::Running)
         });
-        troubled
+        troubled + progress.retried_failures()
             - progress.followable(State::Running)
             - progress.disabled()
             - progress.cached()
             - self.already_so()
+            - self.excused_without_stop_at(Remark::NotApplicable)
     }
 }

@@ -39,6 +39,10 @@ impl Labels {
 
     /// Returns labels that restore these texts.
     pub(super) fn to_labels(&self) -> impl Iterator<Item = Label> {
-        Label::for_all(self.0.iter().map(|(node, text)| (node, &**text)))
+        Label::for_all(self.iter())
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&Identity, &str)> {
+        self.0.iter().map(|(node, text)| (node, &**text))
     }
 }

@@ -15,6 +15,8 @@ pub(super) struct Nodes {
     counts: BTreeMap<State, usize>,
     /// The number of the failed nodes on which Puppet is disabled.
     disabled: usize,
+    /// The number of the waiting nodes that were retried after a failure.
+    retried_failures: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +29,14 @@ struct Node {
     has_earlier_change: bool,
     /// True if it has failed only because Puppet is disabled.
     is_disabled: bool,
+    /// True if it was retried after a failure, and has no new result.
+    is_retried_failure: bool,
+}
+
+impl Node {
+    fn waits_for_retry(self) -> bool {
+        self.is_retried_failure && self.state.is_waiting()
+    }
 }
 
 /// The fate of the latest request to a node.
@@ -57,8 +67,11 @@ impl Nodes {
         };
         let has_earlier_change =
             state != State::Done && before.is_some_and(|node| node.has_earlier_change);
-        self.nodes
-            .insert(name.clone(), Node { state, past, has_earlier_change, is_disabled: false });
+        let is_retried_failure = (state.is_waiting() || state == State::Silent)
+            && before.is_some_and(|node| node.is_retried_failure);
+        let node = Node { state, past, has_earlier_change, is_disabled: false, is_retried_failure };
+        self.retried_failures += usize::from(node.waits_for_retry());
+        self.nodes.insert(name.clone(), node);
         *self.counts.entry(state).or_default() += 1;
     }
 
@@ -86,13 +99,23 @@ impl Nodes {
         self.nodes.get(name).is_some_and(|node| node.is_disabled)
     }
 
-    /// Lets a node that was asked count as missed again.
-    pub(super) fn retry(&mut self, name: &Identity) {
+    /// Lets a node that was asked count as missed again. `is_failure` is true if it has counted against a stop rule.
+    pub(super) fn retry(&mut self, name: &Identity, is_failure: bool) {
         let (past, has_earlier_change) = (self.past(name), self.may_have_changed(name));
         if let Some(node) = self.nodes.get_mut(name) {
-            *node = Node { past, has_earlier_change, ..*node };
+            let is_retried_failure =
+                if node.state.is_waiting() { node.is_retried_failure } else { is_failure };
+            *node = Node { past, has_earlier_change, is_retried_failure, ..*node };
         }
         self.set(name, State::Missed);
+    }
+
+    pub(super) fn retried_failures(&self) -> usize {
+        self.retried_failures
+    }
+
+    pub(super) fn waits_for_retry(&self, name: &Identity) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.waits_for_retry())
     }
 
     pub(super) fn forget(&mut self, name: &Identity) {
@@ -148,6 +171,11 @@ impl Nodes {
             Some((name.clone(), earlier))
         });
         let mut records = Record::for_all(earlier_states);
+        let retried = self.nodes.iter().filter(|(_, node)| node.is_retried_failure);
+        let retried: Vec<_> = retried.map(|(name, _)| name.clone()).collect();
+        if !retried.is_empty() {
+            records.push(Record::Retried(Names(retried)));
+        }
         // A record of failure would make a disabled node count as asked.
         let states = self
             .nodes
@@ -165,6 +193,7 @@ impl Nodes {
         let node = self.nodes.remove(name)?;
         self.counts.entry(node.state).and_modify(|count| *count -= 1);
         self.disabled -= usize::from(node.is_disabled);
+        self.retried_failures -= usize::from(node.waits_for_retry());
         self.counts.retain(|_, count| *count > 0);
         Some(node)
     }

@@ -41,6 +41,8 @@ pub(crate) struct Progress {
     pub(crate) tasks: Labels,
     /// The starts of the silent and running nodes whose work `--wait` follows.
     pub(super) starts: BTreeMap<Identity, Start>,
+    /// The digests of the Puppet locks that a freeze has set. A thaw has those of its freeze.
+    pub(crate) locks: Labels,
     /// The regions of nodes, as far as they are known.
     pub(crate) regions: Labels,
     pub(crate) scope: Scope,
@@ -99,7 +101,7 @@ impl Progress {
             }
             Record::Retried(Names(nodes)) => {
                 for node in nodes {
-                    self.nodes.retry(node);
+                    self.nodes.retry(node, self.counts_as_failure(node));
                     self.on_new_state(node, State::Missed);
                 }
             }
@@ -137,6 +139,8 @@ impl Progress {
                 self.remarks.extend(known.map(|node| (node.clone(), *remark)));
             }
             Record::Task(label) => self.tasks.set(label, is_known),
+            // A thaw gets the locks before its search has found their nodes.
+            Record::Lock(label) => self.locks.set(label, |_| true),
             Record::Located(label) => self.regions.set(label, is_known),
             Record::Regions(changes) => self.scope.apply(changes),
             Record::Covered(regions) => self.covered.extend(regions.iter().cloned()),
@@ -214,6 +218,7 @@ impl Progress {
         records.extend(self.tasks.to_labels().map(Record::Task));
         records.extend(starts::records(&self.starts));
         records.extend(self.regions.to_labels().map(Record::Located));
+        records.extend(self.locks.to_labels().map(Record::Lock));
         records.extend(self.is_blind.then_some(Record::Blind));
         records.extend(self.is_sealed.then_some(Record::Sealed));
         if let Scope::Regions(open) = &self.scope {
@@ -331,6 +336,24 @@ impl Progress {
     /// Returns the nodes that a person wants to be asked once more.
     pub(crate) fn retried(&self) -> impl Iterator<Item = &Identity> {
         self.in_state(State::Missed).filter(|node| self.was_asked(node))
+    }
+
+    /// Returns true if a node was retried after a failure, and has not been asked again.
+    pub(crate) fn is_retried_failure(&self, node: &Identity) -> bool {
+        self.nodes.waits_for_retry(node)
+    }
+
+    /// Returns the number of such nodes.
+    pub(crate) fn retried_failures(&self) -> usize {
+        self.nodes.retried_failures()
+    }
+
+    /// Returns true if the result of a node shows that the action itself may fail.
+    fn counts_as_failure(&self, node: &Identity) -> bool {
+        let is_excused = self.remarks.get(node).is_some_and(|remark| remark.excuses_failure());
+        matches!(self.state(node), Some(State::Failed | State::Silent | State::Running))
+            && !self.nodes.is_disabled(node)
+            && !is_excused
     }
 
     /// Returns the number of nodes in some states.

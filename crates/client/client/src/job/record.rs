@@ -70,6 +70,8 @@ pub(super) enum Record {
         start: Start,
         nodes: Names,
     },
+    /// The digest of the Puppet lock that a freeze has set on nodes.
+    Lock(Label),
     /// The region of nodes.
     Located(Label),
     /// The regions whose gap has changed, with `None` for one whose nodes are now fixed. The first such
@@ -203,6 +205,7 @@ impl Record {
             | Self::RunBegun(_)
             | Self::RunEnded(_)
             | Self::Debts(_)
+            | Self::Lock(_)
             | Self::NotUndone(_)
             | Self::FinishedMs(_)
             | Self::Shrunk(_) => return None,

@@ -16,6 +16,9 @@ use super::{Job, Progress};
 /// Puppet is disabled. Its reply has no other sign of the lock.
 const LOCK_REFUSALS: [&str; 2] = [PUPPET_DISABLED, "Could not disable Puppet: Already disabled"];
 
+/// The message with which that agent refuses inputs such as `noop`.
+const DAEMON_REFUSAL: &str = "Cannot specify any custom puppet options when the daemon is running";
+
 /// A fact about the present result of a node. It ends with the node's next state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -26,6 +29,10 @@ pub(crate) enum Remark {
     CachedCatalog,
     /// A node has refused the action only because it is in the desired state.
     AlreadySo,
+    /// A node has refused to update a package that it does not have.
+    NotApplicable,
+    /// A node has refused the inputs of a Puppet run, because Puppet's daemon is running.
+    RefusedByDaemon,
     /// A node has refused a request without `--wait`, because Puppet is disabled.
     PuppetLocked,
     /// The action of the job of `--from-job` may have followed that of this job.
@@ -41,7 +48,18 @@ impl Remark {
         if rules.reports_already_so(refusal) {
             return Some(Self::AlreadySo);
         }
+        if rules.reports_not_applicable(refusal) {
+            return Some(Self::NotApplicable);
+        }
+        if refusal.contains(DAEMON_REFUSAL) {
+            return Some(Self::RefusedByDaemon);
+        }
         LOCK_REFUSALS.iter().any(|text| refusal.starts_with(text)).then_some(Self::PuppetLocked)
+    }
+
+    /// Returns true if a failure with this remark does not show that the action fails.
+    pub(super) fn excuses_failure(self) -> bool {
+        matches!(self, Self::CachedCatalog | Self::AlreadySo | Self::NotApplicable)
     }
 }
 

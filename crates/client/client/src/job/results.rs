@@ -63,6 +63,7 @@ pub(super) struct Unsaved {
     details: BTreeMap<Identity, String>,
     remarks: BTreeMap<Identity, Remark>,
     pub(super) starts: BTreeMap<Identity, Start>,
+    pub(super) locks: BTreeMap<Identity, String>,
 }
 
 impl NodeResult {
@@ -86,6 +87,8 @@ impl Unsaved {
         let states = self.states.iter().map(|(node, state)| (node.clone(), *state));
         // Starts come first, because a crash may lose the end of the records, and a running node needs its start.
         let mut records: Vec<_> = starts::records(&self.starts).collect();
+        let locks = self.locks.iter().map(|(node, digest)| (node, digest.as_str()));
+        records.extend(Label::for_all(locks).map(Record::Lock));
         records.extend(Record::for_all(states));
         if !self.disabled.is_empty() {
             records.push(Record::Disabled(Names(self.disabled.iter().cloned().collect())));

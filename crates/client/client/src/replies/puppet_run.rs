@@ -29,7 +29,9 @@ use serde_json::{Map, Value};
 
 pub(crate) use self::changes::{RESOURCES, RESOURCES_INCOMPLETE, resources_text};
 pub(crate) use self::error_text::without_node;
-pub(crate) use self::failures::{EXEC_OUTPUT, FAILURES, FailureDetails, RunFailure, RunFailures};
+pub(crate) use self::failures::{
+    EXEC_OUTPUT, FAILURES, FailureDetails, RunFailure, RunFailures, package_error_in,
+};
 pub(crate) use self::missing_logs::{LOG_LOST, missing_logs_warning};
 use crate::replies::results::RpcReply;
 

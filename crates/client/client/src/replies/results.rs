@@ -1,5 +1,6 @@
 //! The results of one RPC request.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
@@ -10,6 +11,7 @@ use serde_json::{Map, Value};
 
 use crate::connection::client::Targets;
 use crate::connection::regions::ReplyOrigin;
+use crate::replies::puppet_run::package_error_in;
 use crate::text::{clean, clean_line};
 
 /// The result of an action on a node: the `statuscode` of a reply.
@@ -97,6 +99,11 @@ impl RpcReply {
     /// Returns the message of a failure, or the description of its status if it has none.
     pub(crate) fn reason(&self) -> &str {
         if self.message.is_empty() { self.status.text() } else { &self.message }
+    }
+
+    /// Returns the same, or only the error in it if it quotes all the output of a package manager.
+    pub(crate) fn brief_reason(&self) -> Cow<'_, str> {
+        package_error_in(&self.message).map_or(Cow::Borrowed(self.reason()), Cow::Owned)
     }
 }
 

@@ -5,7 +5,8 @@
 //! A command exits with **1** (`Exit::Warning`) if nothing has failed, and:
 //!
 //! - it has followed a Puppet run whose success is unconfirmed, because its log is missing; or
-//! - it changes all nodes, or all with an agent, and a known node is offline; or
+//! - it is a thaw that has found a colleague's lock; or
+//! - it is a change that has certainly missed a node, or a site that is away; or
 //! - it has `--job`, and the job waits: for nodes that are down or beyond its `--limit`, for a site that is
 //!   away, for a region that the user allows to be missing, or with `--strict` for a list of nodes; or
 //! - it has only `--strict`, and has missed a known node, such a site or such a region; or no gateway has
@@ -19,8 +20,6 @@
 mod brief;
 mod leftovers;
 mod lines;
-mod majority;
-mod offline;
 mod steps;
 mod verdict;
 
@@ -30,12 +29,11 @@ use antiphon_errors::Exit;
 
 pub(crate) use brief::Failure;
 pub(crate) use leftovers::Leftovers;
-pub(crate) use lines::WITHOUT_GATEWAY;
-pub(crate) use offline::unreported_nodes;
-pub(crate) use steps::{Detail, end_of_hold, steps, undos};
+pub(crate) use lines::{WITHOUT_GATEWAY, unreported_nodes};
+pub(crate) use steps::{Detail, Step, of_job, undos};
 pub use verdict::Verdict;
 
-use crate::job::{Job, JobKind, Standing, State};
+use crate::job::{Job, JobKind, Progress, Standing, State, name_of_stored};
 use crate::shortfall::{MissedChange, Shortfall};
 
 /// The facts with which a command ends.
@@ -82,16 +80,21 @@ pub(crate) struct JobRun<'a> {
 }
 
 /// The differences between `req`, `tasks run` and playbooks.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Run {
     pub(crate) offer: Offer,
     pub(crate) is_playbook: bool,
+    /// True if the run of a playbook has failed or was stopped, even after the last step of its last node.
+    pub(crate) has_failed: bool,
+    /// True if that run has left healthy nodes in the middle of their steps.
+    pub(crate) has_midway_nodes: bool,
 }
 
 /// The cases in which a command without `--job` prints `--except FILE`, which finishes its job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Offer {
     /// A second run would be another job, or can repeat the request on all nodes without harm.
+    #[default]
     Never,
     /// The command has missed nodes that it should have reached.
     Always,
@@ -110,13 +113,23 @@ pub(crate) struct Outcome {
 /// Returns the exit code and the closing lines of a command.
 pub(crate) fn decide(ending: &Ending<'_>) -> Outcome {
     let exit = match &ending.job {
+        JobUse::Run(run) if run.run.has_failed => Exit::Problem,
         JobUse::Run(run) if run.job.is_named_by_job_option() => exit_with_named_job(run, ending),
         JobUse::None | JobUse::Exceptions(_) | JobUse::Run(_) => exit_without_named_job(ending),
     };
-    let is_unconfirmed = ending.job().is_some_and(Job::has_new_unconfirmed_nodes);
-    let exit = if exit == Exit::Good && is_unconfirmed { Exit::Warning } else { exit };
-    let is_brief = ending.options.is_at_terminal && ending.is_unfinished(exit);
-    Outcome { exit, lines: if is_brief { brief::closing(ending) } else { lines::closing(ending) } }
+    let needs_look = |job: &Job| job.has_new_unconfirmed_nodes() || job.has_found_other_locks();
+    let is_warned = exit == Exit::Good && ending.job().is_some_and(needs_look);
+    let exit = if is_warned { Exit::Warning } else { exit };
+    let lines = if !ending.options.is_at_terminal {
+        lines::closing(ending)
+    } else if ending.is_routine(exit) {
+        brief::routine(ending)
+    } else if ending.is_unfinished(exit) {
+        brief::closing(ending)
+    } else {
+        lines::closing(ending)
+    };
+    Outcome { exit, lines }
 }
 
 /// Returns the exit code for the whole job. It has the results of this run's nodes too.
@@ -157,13 +170,59 @@ impl Ending<'_> {
         }
     }
 
+    /// Returns the name by which `antiphon jobs` finds the job. A copy of its file has none.
+    fn stored_name(&self) -> Option<String> {
+        self.job()?.path().and_then(name_of_stored).map(|name| name.to_string())
+    }
+
+    fn lines_of(&self, step: &Step<'_>) -> Vec<String> {
+        let no_progress = Progress::default();
+        let progress = self.job().map_or(&no_progress, Job::progress);
+        let text = step.text(&self.stored_name().unwrap_or_default(), progress);
+        text.lines().map(str::to_owned).collect()
+    }
+
+    /// Returns true if the closing lines describe a whole job with a name.
+    fn reports_named_job(&self) -> bool {
+        matches!(&self.job, JobUse::Run(run) if run.job.is_named_by_job_option())
+            || self.continues_troubled_job()
+    }
+
+    fn shows_missed_nodes(&self) -> bool {
+        self.options.is_at_terminal || self.shortfall.must_report()
+    }
+
+    /// Returns the nodes that are left, unless something has kept this run from nodes that it could have reached.
+    fn leftovers(&self) -> Option<Leftovers> {
+        if self.is_cut_short() || self.lacks_region_or_source() {
+            return None;
+        }
+        Leftovers::of(self.job()?.progress())
+    }
+
+    /// Returns true if nothing has failed, and the user has asked for no job or strictness. In a large fleet, some
+    /// nodes are always offline, and long messages about them would teach people to skip the closing lines.
+    fn is_routine(&self, exit: Exit) -> bool {
+        let has_job = self.job().is_some_and(|job| {
+            let progress = job.progress();
+            job.kind() != JobKind::Unnamed
+                || progress.count(|state| state.is_open() && !state.is_waiting()) > 0
+                || progress.has_debts()
+                || !progress.undos.open.is_empty()
+        });
+        matches!(exit, Exit::Good | Exit::Warning)
+            && !has_job
+            && !self.shortfall.is_strict
+            && !self.is_cut_short()
+    }
+
     /// Returns true if the command has failed, or has left work for a later one.
     fn is_unfinished(&self, exit: Exit) -> bool {
         match &self.job {
             JobUse::Run(run) if run.job.is_named_by_job_option() => {
                 !run.job.progress().is_finished()
             }
-            JobUse::Run(run) => exit != Exit::Good || lines::file_to_offer(run, self).is_some(),
+            JobUse::Run(run) => exit != Exit::Good || steps::file_to_offer(run, self).is_some(),
             JobUse::None | JobUse::Exceptions(_) => exit != Exit::Good,
         }
     }

@@ -339,12 +339,14 @@ fn verify(request: &Request) {
 }
 
 /// Returns true if a node answers a discovery. One named `bare…` matches no filter, one named `plain…`
-/// has no class, one named `lean…` has no agent, and all others match everything.
+/// has no class, one named `lean…` has no agent, one named `other…` matches no name, and all others match everything.
 fn matches(identity: &str, filter: &Filter) -> bool {
     if identity.starts_with("bare") {
         filter.is_empty()
     } else if identity.starts_with("lean") {
         filter.agent.is_empty()
+    } else if identity.starts_with("other") {
+        filter.identity.is_empty()
     } else {
         let has_class = !identity.starts_with("plain") && !crate::machines::is_changed(identity);
         has_class || filter.class.is_empty()

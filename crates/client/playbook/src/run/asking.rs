@@ -8,7 +8,7 @@ use std::{
 use super::{
     Action, Answer, AskId, Asked, Decision, Judged, Purpose, SharedStep, batch::Batch, list::Taken,
 };
-use crate::{AfterCrash, Name, Request, Values};
+use crate::{AfterCrash, Name, Request, Rules, Values};
 
 /// The reason for a failure without an answer.
 pub(super) const SILENT: &str = "did not answer";
@@ -179,13 +179,14 @@ impl Asking {
     }
 
     /// Checks whether an answer means success. Undo requests have no conditions.
-    pub(super) fn judge(&self, answer: &Answer, values: &Values) -> Judged {
+    pub(super) fn judge(&self, answer: &Answer, values: &Values, rules: Rules) -> Judged {
         let (expect, follow) = match self.purpose {
             Purpose::Do => (self.step.expect.as_slice(), self.step.follow),
             Purpose::Undo => (&[][..], self.step.undo_follow),
         };
         let judged = answer.judge(&self.request, expect, values);
-        if !expect.is_empty() || follow == Some(false) {
+        let tested = expect.iter().map(|condition| condition.path.as_str());
+        if !self.request.rules().judges_step(rules, tested) || follow == Some(false) {
             return judged;
         }
         let failure = judged.failure.or_else(|| answer.failure_in_outputs(&self.request));

@@ -344,8 +344,11 @@ impl Answer {
 
     /// Returns the failure that the outputs of a reply show, although its status is 0.
     pub(super) fn failure_in_outputs(&self, request: &Request) -> Option<String> {
-        // For work that can be followed, the driver judges the result, and sets the status.
-        let rules = Some(request.rules()).filter(|rules| rules.followed.is_none())?;
+        // For work that is followed, the driver judges the result, and sets the status.
+        let rules = request.rules();
+        if rules.followed.is_some() && matches!(request, Request::Action { follow: true, .. }) {
+            return None;
+        }
         rules.failure(self.data.as_object()?)
     }
 

@@ -75,7 +75,7 @@ impl Run {
             && let Some(asking) = self.asking().filter(|asking| asking.awaits(*ask, node))
             && answer.judged.is_none()
         {
-            answer.judged = Some(asking.judge(answer, &self.shown));
+            answer.judged = Some(asking.judge(answer, &self.shown, self.setup.rules));
         }
         event
     }
@@ -98,7 +98,7 @@ impl Run {
             return;
         }
         let judged = answer.judged.clone();
-        let judged = judged.unwrap_or_else(|| asking.judge(answer, &self.shown));
+        let judged = judged.unwrap_or_else(|| asking.judge(answer, &self.shown, self.setup.rules));
         self.board.answer(node, judged.failure.is_none());
         asking.disabled.extend(answer.is_disabled.then(|| node.into()));
         // The reason for a disabled Puppet is free text, which may end like such a refusal.

@@ -309,7 +309,11 @@ impl Run {
             return;
         }
         let batch = wave.batch(&rolling.rollout, nodes.len());
-        rolling.batches = nodes.chunks(batch).map(<[Name]>::to_vec).collect();
+        // If the repair has not worked, the retried nodes stop the rollout before it changes any other.
+        let (retried, others): (Vec<_>, Vec<_>) =
+            nodes.iter().cloned().partition(|node| self.setup.retried.contains(node));
+        rolling.batches =
+            retried.chunks(batch).chain(others.chunks(batch)).map(<[Name]>::to_vec).collect();
         rolling.next = Next::Batch(0);
         out.push(Action::Tell(News::Wave {
             step: rolling.path.clone(),

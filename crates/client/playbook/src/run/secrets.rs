@@ -19,7 +19,7 @@ impl Run {
         let Event::Answered { ask, node, answer } = event else { return event };
         let judged = match &self.active {
             Some(Active::Asking(asking)) if asking.awaits(ask, &node) => {
-                let judged = asking.judge(&answer, &self.values);
+                let judged = asking.judge(&answer, &self.values, self.setup.rules);
                 let failure = judged.failure.map(|why| self.mask.text(&why));
                 Some(Judged { failure, ..judged })
             }

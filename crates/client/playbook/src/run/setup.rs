@@ -30,6 +30,9 @@ pub struct Setup {
     /// The regions that a rollout must not pass if it names them, and none of their nodes has got the change.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub required_regions: BTreeSet<Name>,
+    /// The nodes that have failed in an earlier run of the job. They share no batch with others.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub retried: BTreeSet<Name>,
     /// The debts that the run has taken over from its job.
     #[serde(default, skip_serializing_if = "Debts::is_empty")]
     pub debts: Debts,

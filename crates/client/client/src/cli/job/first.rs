@@ -10,6 +10,7 @@ use antiphon_wire::Identity;
 use tokio::time::{Instant, sleep};
 
 use self::unselected::Unselected;
+pub(in crate::cli) use self::unselected::command_for_list;
 use super::{FROM_JOB, JOB};
 use crate::cli::CommandError;
 use crate::cli::console::Console;
@@ -17,8 +18,8 @@ use crate::cli::playbook::review_content;
 use crate::cli::session::Session;
 use crate::discovery::Wanted;
 use crate::job::{
-    Content, Inheritance, Job, JobError, JobExtent, JobName, JobSettings, Origin, Selection, State,
-    Work, stored_origin,
+    Content, FREEZE, Inheritance, Job, JobError, JobExtent, JobName, JobSettings, Labels, Origin,
+    Selection, State, Work, stored_origin,
 };
 use crate::one_line;
 use crate::request::filter::{has_conditions, matcher_for};
@@ -40,6 +41,8 @@ pub(super) struct FirstJob {
     succeeded: BTreeSet<Identity>,
     /// The nodes that the second job has taken over, in this run or an earlier one.
     selected: Vec<Identity>,
+    /// Its locks, if it is a freeze.
+    locks: Option<Labels>,
     /// The state in which the second job waits for a node.
     waiting: State,
     unselected: Unselected,
@@ -70,6 +73,7 @@ impl FirstJob {
             origin,
             succeeded: BTreeSet::new(),
             selected: Vec::new(),
+            locks: None,
             waiting: if has_conditions(&wanted.filter) { State::Absent } else { State::Missed },
             unselected: Unselected::new(&name, work, settings),
             failed: Vec::new(),
@@ -85,6 +89,9 @@ impl FirstJob {
         let may_match = matcher_for(&wanted.filter.identity);
         let is_wanted = |node: &&Identity| may_match(node.as_str());
         first.succeeded = progress.succeeded().filter(is_wanted).cloned().collect();
+        if content.header.action() == FREEZE {
+            first.locks = Some(progress.locks.clone());
+        }
         first.unselected.nodes = progress.may_have_changed().filter(is_wanted).cloned().collect();
         if Work::may_change(&work.action) {
             first.failed = progress.failed_with_reply().filter(is_wanted).cloned().collect();
@@ -107,6 +114,11 @@ impl FirstJob {
         }
         self.selected =
             second.inherit(Inheritance { origin: self.origin.clone(), nodes }, self.waiting)?;
+        if second.is_thaw()
+            && let Some(locks) = &self.locks
+        {
+            second.inherit_locks(locks)?;
+        }
         let selected: BTreeSet<_> = self.selected.iter().collect();
         self.unselected.nodes.retain(|node| !selected.contains(node));
         Ok(())
@@ -141,6 +153,26 @@ impl FirstJob {
         if !is_at_terminal && !is_unfinished {
             self.failed.clear();
         }
+    }
+
+    /// Returns the note for a thaw of a freeze that has stored no locks, unless it could make cron send mail.
+    pub(super) fn note_on_unchecked_locks(
+        &self,
+        second: &Job,
+        console: &Console,
+    ) -> Option<String> {
+        let locks = self.locks.as_ref()?;
+        let is_read = console.progress || second.is_named_by_job_option();
+        if !is_read
+            || !second.is_thaw()
+            || self.selected.iter().all(|node| locks.of(node).is_some())
+        {
+            return None;
+        }
+        Some(format!(
+            "note: job {} has not stored all its locks, so this command does not check whether they have been replaced",
+            self.origin.name
+        ))
     }
 
     pub(super) fn take_selected(&mut self) -> Vec<Identity> {

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use antiphon_errors::Exit;
-use antiphon_playbook::Count;
+use antiphon_playbook::{Count, Revision};
 use antiphon_wire::Identity;
 
 use super::search::select;
@@ -33,8 +33,8 @@ pub(in crate::cli) struct JobRunPlan<'a> {
     pub(in crate::cli) batch: &'a BatchArgs,
     pub(in crate::cli) limit: Option<Limit>,
     pub(in crate::cli) stop_at: Option<Count>,
-    /// True if batches stop without `--stop-at`, once most nodes have failed.
-    pub(in crate::cli) stops_by_default: bool,
+    /// The first revision whose jobs stop their batches without `--stop-at`, once most nodes have failed.
+    pub(in crate::cli) stops_by_default: Option<Revision>,
     pub(in crate::cli) acting: Acting,
     /// True if a job without a name is stored before its first request.
     pub(in crate::cli) is_stored: bool,
@@ -111,6 +111,7 @@ impl JobRunPlan<'_> {
             is_harmless,
             is_noop,
             is_pipeable,
+            stops_by_default,
             ..
         } = self;
         Box::pin(method.check_list_for_job(wanted, session)).await?;
@@ -118,7 +119,10 @@ impl JobRunPlan<'_> {
         open.supply_nodes(&mut method);
         let warning = std::mem::take(&mut open.warning);
         Box::pin(steps.collect_results_since_last_run(&mut open.job, session)).await?;
-        open.job.set_stop_rule(stop_rule);
+        let keeps_going = matches!(stop_rule, StopRule::Majority(_))
+            && stops_by_default >= Some(Revision::V0_12)
+            && !open.job.is_of_0_12();
+        open.job.set_stop_rule(if keeps_going { StopRule::Never } else { stop_rule });
 
         let mut chosen = ChosenNodes::default();
         if !open.job.can_skip_search() {
@@ -137,7 +141,7 @@ impl JobRunPlan<'_> {
         if !is_harmless && !is_noop && limit.is_none() && !job.is_named_by_job_option() {
             chosen.found.reach.note_change();
         }
-        chosen.found.has_users_order &= job.keeps_order_of_lists();
+        chosen.found.has_users_order &= job.is_of_0_12();
         let first = if chosen.found.has_users_order { Pick::Listed } else { Pick::First };
         let pick = batch.pick(first, &session.client.config);
         let needs_reserve = limit.is_some() && matches!(acting, Acting::Followed(_));
@@ -157,6 +161,9 @@ impl JobRunPlan<'_> {
         begin(&mut job, &chosen.found.nodes, acting, session.client).await?;
         if is_stored && !chosen.found.nodes.is_empty() {
             store(&mut job, session.client);
+        }
+        if !is_harmless && batch.is_batched() {
+            offline::name_before_batches(&chosen.found.reach.shortfall, &job, session.console);
         }
         session.offline = chosen.offline(&job, session.client);
         // The client marks each batch as asked in this job before it publishes the batch.
@@ -182,12 +189,13 @@ impl JobRunPlan<'_> {
             let is_cut_short = has_failed && job.kind() == JobKind::Unnamed;
             when_to_offer_resume_option(limit.filter(|_| !is_cut_short), has_gap || has_failed)
         };
-        let run = Run { offer, is_playbook: false };
+        let run = Run { offer, ..Run::default() };
         end::with_job(result, &chosen.found.reach.shortfall, job, run, session)
     }
 
     fn stop_rule(&self, settings: Option<&JobSettings>) -> StopRule {
-        let batch = self.batch.batch.filter(|_| self.stops_by_default && self.batch.is_batched());
+        let batch =
+            self.batch.batch.filter(|_| self.stops_by_default.is_some() && self.batch.is_batched());
         let Some(batch) = batch.filter(|_| self.stop_at.is_none()) else {
             return self.stop_at.map_or(StopRule::Never, StopRule::At);
         };

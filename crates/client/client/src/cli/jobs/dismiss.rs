@@ -14,7 +14,7 @@ use crate::cli::CommandError;
 use crate::cli::console::Console;
 use crate::environment::Environment;
 use crate::job::{Folder, Job, JobName, Scope, State};
-use crate::report::outcome::Leftovers;
+use crate::report::outcome::{Leftovers, Step};
 use crate::shortfall::missed::UNKNOWN_REGION;
 
 /// Options of `antiphon jobs dismiss`.
@@ -144,7 +144,7 @@ fn report_standing(job: &Job, console: &mut Console) {
     ));
     // Missed nodes may only be waiting for the next run, which the dismissal has just made possible.
     if let Some(leftovers) = Leftovers::of(job.progress()).filter(|it| !it.has_missed_nodes()) {
-        console.say(&format!("  {}", leftovers.finishing_step(name)));
+        console.say(&format!("  {}", Step::DismissLeftovers(leftovers).text(name, job.progress())));
     }
     // Without this step, a rollout does not continue after its failed nodes have been dismissed.
     let is_unfinished = summary.undone + summary.passed > 0 && job.progress().runs.is_empty();

@@ -10,7 +10,7 @@ use antiphon_wire::Identity;
 
 use super::document::ListedJob;
 use crate::job::{Progress, Reason, State, Successor};
-use crate::report::outcome::{Detail, WITHOUT_GATEWAY, steps};
+use crate::report::outcome::{Detail, Step, WITHOUT_GATEWAY, of_job};
 use crate::report::render::Layout;
 use crate::text::clean;
 
@@ -181,10 +181,10 @@ fn next_steps(job: &ListedJob, progress: &Progress) -> Vec<String> {
     } else {
         format!("--job {}", summary.name)
     };
-    let wait = format!(
-        "To reach the remaining nodes, without repeating the action on the others, run its command with {option}"
-    );
-    let mut lines = steps(&summary.name, progress, Some(&wait), Detail::All);
+    let steps = of_job(progress, Some(Step::Continue(option)), Detail::All, None);
+    // This command is the one that such a step names.
+    let steps = steps.iter().filter(|step| !matches!(step, Step::CheckSilent));
+    let mut lines: Vec<_> = steps.map(|step| step.text(&summary.name, progress)).collect();
     if summary.without_gateway {
         lines.push(WITHOUT_GATEWAY.to_owned());
     }

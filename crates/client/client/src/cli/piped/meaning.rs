@@ -10,7 +10,9 @@ use crate::connection::client::is_empty;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::cli) enum Effect {
     Reads,
+    /// It runs an action that only reads.
     Acts,
+    Changes,
 }
 
 /// The meaning of standard input for a command.
@@ -27,7 +29,7 @@ pub(super) enum Meaning {
 pub(super) fn of(input: Input, filter: &Filter, effect: Effect) -> Result<Meaning, CommandError> {
     let Input { content, origin, is_attended, awaited } = input;
     let follows_client = awaited.is_some();
-    let acts = effect == Effect::Acts;
+    let acts = effect != Effect::Reads;
     // Cron and CI runners start commands with an empty pipe, also through `sudo`. At a terminal, the
     // user has made that pipe.
     let may_be_redirected = origin == Origin::Hidden && is_attended && acts;

@@ -39,6 +39,12 @@ pub(super) fn client_output() -> Option<Output> {
     None
 }
 
+/// Returns true if standard input is the standard output of another running command. Programs that start commands
+/// with a pipe, such as cron and `sshd`, have it open under another number.
+pub(super) fn has_writer() -> bool {
+    fs::read_link("/proc/self/fd/0").is_ok_and(|pipe| processes_by_output().contains_key(&pipe))
+}
+
 /// Returns the other processes, by the pipe that is their standard output.
 fn processes_by_output() -> BTreeMap<PathBuf, Vec<PathBuf>> {
     let mut writers = BTreeMap::<_, Vec<_>>::new();

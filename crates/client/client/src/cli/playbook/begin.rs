@@ -242,6 +242,8 @@ impl RunPlaybookArgs {
             warn_of_missing_facts(&planned, session.console);
         }
         begun.setup.fleet.remove(&found.excluded);
+        let retried = job.progress().retried().filter(|it| job.progress().is_retried_failure(it));
+        begun.setup.retried = retried.map(|node| node.as_str().into()).collect();
         begun.setup.required_regions =
             required_regions(&found, &job, &session.client.allow_missing_regions);
         if !is_halted

@@ -62,8 +62,10 @@ pub(super) fn note_on_follow(text: &str, playbook: &Playbook) -> Option<String> 
     if !playbook.rules.follows_only_if_written {
         return None;
     }
-    let is_special =
-        |request: &Request| request.rules().followed.is_some() || request.rules().judges_outputs();
+    let is_special = |request: &Request| {
+        request.rules().followed.is_some()
+            || request.rules().judges_step(playbook.rules, std::iter::empty())
+    };
     let relies_on_default = |step: &Step| {
         (step.follow.is_none() && matches!(&step.work, Work::Request(it) if is_special(it)))
             || (step.undo_follow.is_none() && step.undo.as_ref().is_some_and(is_special))

@@ -259,11 +259,6 @@ pub(super) fn conclude(
 ) -> Result<Exit, PlaybookError> {
     let is_good = report.state == State::Good;
     let has_midway_nodes = !is_good && !report.midway.healthy.is_empty();
-    if has_midway_nodes && job.path().is_none() {
-        session.console.say(
-            "To finish the nodes that were left midway, run the playbook again. That repeats all steps on all its nodes.",
-        );
-    }
     let is_unfinished = |state| matches!(state, NodeState::Passed | NodeState::Undone);
     let has_debts = job.path().is_some() && job.progress().has_debts();
     let needs_rerun = if is_good {
@@ -272,16 +267,19 @@ pub(super) fn conclude(
         job.path().is_some() && job.progress().count(is_unfinished) > 0
     };
     let offer = if needs_rerun || has_debts { Offer::Always } else { Offer::IfWatched };
-    let run = Run { offer, is_playbook: true };
+    let run = Run {
+        offer,
+        is_playbook: true,
+        has_failed: report.state == State::Failed,
+        has_midway_nodes,
+    };
     let last_lines = report.last_lines();
     for (node, why) in report.failed.iter().filter(|(node, _)| &***node != HERE) {
         let reason = last_lines.get(&**node).map_or_else(|| why.clone(), |it| it.summary_with(why));
         session.failures.insert(node.to_string(), reason);
     }
     session.offline.extend(report.skipped.iter().map(ToString::to_string));
-    let exit = end::with_job(result, &omitted.shortfall(), job, run, session)?;
-    // The job is finished if the run has stopped or failed after the last step of its last node.
-    Ok(if report.state == State::Failed { Exit::Problem } else { exit })
+    end::with_job(result, &omitted.shortfall(), job, run, session)
 }
 
 /// Does the same as [`conclude`] for a command that could not begin or resume its run.
@@ -290,7 +288,7 @@ pub(super) fn conclude_without_run(
     result: Result<Verdict, PlaybookError>,
     session: &mut Session<'_>,
 ) -> Result<Exit, PlaybookError> {
-    let run = Run { offer: Offer::Never, is_playbook: true };
+    let run = Run { is_playbook: true, ..Run::default() };
     end::with_job(result, &Shortfall::default(), job, run, session)
 }
 

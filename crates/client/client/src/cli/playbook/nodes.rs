@@ -179,7 +179,7 @@ pub(super) async fn find_nodes(
             found.shortfall.missed.lines().iter().for_each(|line| session.console.say(line));
             return Err(error);
         }
-        if set.list.is_some() && open.job.keeps_order_of_lists() {
+        if set.list.is_some() && open.job.is_of_0_12() {
             found.fleet.listed_sets.insert(name.clone());
         } else {
             nodes.sort();

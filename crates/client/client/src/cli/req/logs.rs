@@ -65,7 +65,7 @@ impl ReqArgs {
         let unconfirmed: Vec<_> = unconfirmed
             .map(|reply| (reply.sender.as_str(), errors.get(&reply.sender).map(String::as_str)))
             .collect();
-        missing_logs_warning(&unconfirmed)
+        missing_logs_warning(&unconfirmed, false)
     }
 
     fn uses_last_run(&self, plan: &Plan, session: &Session<'_>) -> bool {

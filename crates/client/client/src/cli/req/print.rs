@@ -125,7 +125,7 @@ impl ReqArgs {
             results.is_followed && show_if::tests_output(&view.conditions, RESULT);
         let selected = results.select(|reply| {
             if !reply.status.is_ok() && !may_select_failures {
-                console.warn(&format!("{} failed: {}", reply.sender, reply.reason()));
+                console.warn(&format!("{} failed: {}", reply.sender, reply.brief_reason()));
                 return false;
             }
             let result = show_if::test(&view.conditions, &reply.data);

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use antiphon_errors::Exit;
-use antiphon_playbook::ActionRules;
-use antiphon_wire::{Filter, Identity};
+use antiphon_playbook::{ActionRules, Revision};
+use antiphon_wire::Identity;
 use serde_json::{Map, Value};
 
 use super::super::discovery::{DiscoveryMethod, Found};
@@ -44,11 +44,6 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Returns the filter that selects the nodes.
-    pub(super) fn filter(self) -> Filter {
-        self.wanted.filter
-    }
-
     /// Returns true if any single node may answer. Then no discovery is needed.
     pub(super) fn is_for_any_node(&self) -> bool {
         self.ddl.metadata.service
@@ -84,6 +79,8 @@ impl CommandSpecificSteps for RequestSteps<'_> {
         session: &mut Session<'_>,
     ) -> Result<(), CommandError> {
         chosen.absent = self.args.take_absent(self.plan, &mut chosen.found, job, session).await?;
+        let unchecked = self.args.take_unchecked(self.plan, &mut chosen.found.nodes, job, session);
+        chosen.absent.extend(Box::pin(unchecked).await?);
         Ok(())
     }
 
@@ -374,11 +371,13 @@ impl ReqArgs {
             && self.batch.stop_at.is_none()
     }
 
-    /// Returns true if the command learns whether a change has worked, and so stops its batches if most nodes
-    /// fail. Other actions also fail on nodes that need no change, and a `noop` run is meant to find failures.
-    fn stops_by_default(&self, plan: &Plan) -> bool {
-        let is_noop = plan.data.get("noop").is_some_and(|is_noop| *is_noop == true);
-        (plan.wait.is_some() || self.rules().judges_outputs()) && !is_noop
+    /// Returns the first revision whose jobs stop their batches if most nodes fail. The failures of other actions do
+    /// not show whether a change has worked, and a `noop` run is meant to find failures.
+    fn stops_by_default(&self, plan: &Plan) -> Option<Revision> {
+        if plan.data.get("noop").is_some_and(|is_noop| *is_noop == true) {
+            return None;
+        }
+        if plan.wait.is_some() { Some(Revision::V0_11) } else { self.rules().stops_batches_since }
     }
 
     pub(super) fn reply_timeout(&self, plan: &Plan, client: &Client) -> Duration {

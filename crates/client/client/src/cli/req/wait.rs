@@ -91,9 +91,14 @@ impl ReqArgs {
         session: &mut Session<'_>,
     ) -> Result<Verdict, CommandError> {
         let earlier = earlier_starts(&mut session.client.job);
-        let settings = self.settings(plan, wait, &earlier, session.client);
         let nodes = std::mem::take(&mut chosen.found.nodes);
-        let mut window = Window::new(settings, nodes);
+        let progress = session.client.job.progress();
+        let retries: Vec<_> =
+            nodes.iter().filter(|it| progress.is_retried_failure(it)).cloned().collect();
+        // The window counts these nodes itself, because it may still learn that they have succeeded.
+        let undecided = retries.len() + earlier.iter().filter(|start| start.is_silent).count();
+        let mut window = Window::new(self.settings(plan, wait, undecided, session.client), nodes);
+        window.mark_retries(&retries);
         let Found { have_answered, pinged, .. } = &chosen.found;
         window.on_discovered(|node| *have_answered || pinged.contains(node));
         let mut reserve = std::mem::take(&mut chosen.reserve).into_iter();
@@ -136,18 +141,10 @@ impl ReqArgs {
         }
     }
 
-    fn settings(
-        &self,
-        plan: &Plan,
-        wait: Wait,
-        earlier: &[EarlierStart],
-        client: &Client,
-    ) -> Settings {
-        // The window counts the silent nodes itself, because it may still learn that they have succeeded.
-        let followed_again = earlier.iter().filter(|start| start.is_silent).count();
+    fn settings(&self, plan: &Plan, wait: Wait, undecided: usize, client: &Client) -> Settings {
         let stop_at = client.job.stop_at();
-        let stop_at = stop_at
-            .map(|stop| StopAt { earlier: stop.earlier.saturating_sub(followed_again), ..stop });
+        let stop_at =
+            stop_at.map(|stop| StopAt { earlier: stop.earlier.saturating_sub(undecided), ..stop });
         Settings {
             work: wait.work,
             inputs: plan.data.clone(),
@@ -207,6 +204,10 @@ fn store(changes: &[(Identity, Change)], job: &mut Job) -> Result<usize, JobErro
                 }
                 ResultKind::NotRun => {
                     NodeResult::new(State::Failed, format!("not run: {}", result.message))
+                        .with_remark(Remark::of_refusal(
+                            ActionRules::of("puppet", "runonce"),
+                            &result.message,
+                        ))
                 }
                 ResultKind::Unknown | ResultKind::Running => {
                     NodeResult::new(State::Silent, &result.message)

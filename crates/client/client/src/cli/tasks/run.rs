@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use antiphon_errors::Exit;
+use antiphon_playbook::Revision;
 use antiphon_wire::Identity;
 use clap::Args;
 use serde_json::{Map, Value, json};
@@ -158,7 +159,8 @@ impl RunArgs {
             Err(error) => return conclude(Err(error), console),
         };
         let filter = self.filter.filter(Some(AGENT));
-        if let Err(error) = prepare_action(&mut self.discovery, filter, console, environment).await
+        if let Err(error) =
+            prepare_action(&mut self.discovery, filter, !self.noop, console, environment).await
         {
             return conclude(Err(error), console);
         }
@@ -237,7 +239,7 @@ impl RunArgs {
             batch: &self.batch,
             limit: *limit,
             stop_at: job::stop_at(&self.batch, session.client)?,
-            stops_by_default: !self.noop,
+            stops_by_default: if self.noop { None } else { Some(Revision::V0_11) },
             acting: Acting::Task(run.id.request_id().clone()),
             is_stored: true,
             is_harmless: false,

@@ -10,7 +10,7 @@ use crate::connection::regions::ReplyOrigin;
 use crate::job::{Gap, Reason, Scope, State};
 use crate::replies::grouping::{Blind, Census, Node, Status};
 use crate::replies::last_lines::LastLines;
-use crate::replies::puppet_run::without_node;
+use crate::replies::puppet_run::{package_error_in, without_node};
 use crate::replies::results::{Results, RpcReply};
 use crate::replies::show_if;
 use crate::replies::show_if::{Condition, Match};
@@ -66,7 +66,7 @@ impl Fleet<'_> {
                 let explain = |reply: &RpcReply| {
                     let in_outputs = results.failure_in_outputs(reply);
                     let message = without_node(
-                        in_outputs.as_deref().unwrap_or(reply.reason()),
+                        &in_outputs.map_or_else(|| reply.brief_reason(), Into::into),
                         &reply.sender,
                     );
                     LastLines::of(&reply.sender, &reply.data).summary_with(&message)
@@ -86,17 +86,19 @@ impl Fleet<'_> {
         }
     }
 
-    /// Returns the message of each failed result of `--wait`, with the last lines of its output.
+    /// Returns the failures that have a better text than their message: a result of `--wait` with the last lines
+    /// of its output, and the error of a package manager.
     pub(super) fn explanations(&self) -> Explanations<'_> {
-        let replies = match &self.replies {
-            Replies::Action(results) if results.is_followed => results.replies.as_slice(),
-            Replies::Action(_) | Replies::Task(_) => &[],
+        let Replies::Action(results) = &self.replies else { return Explanations::new() };
+        let explain = |reply: &RpcReply| {
+            if results.is_followed && ResultKind::Failed.is_result_in(reply) {
+                Some(LastLines::of(&reply.sender, &reply.data).below(reply.reason()))
+            } else {
+                package_error_in(&reply.message)
+            }
         };
-        let failed = replies.iter().filter(|reply| ResultKind::Failed.is_result_in(reply));
-        let explained = failed.map(|reply| {
-            (reply.sender.as_str(), LastLines::of(&reply.sender, &reply.data).below(reply.reason()))
-        });
-        explained.collect()
+        let replies = results.replies.iter();
+        replies.filter_map(|reply| Some((reply.sender.as_str(), explain(reply)?))).collect()
     }
 
     /// Returns all nodes. The sources come in the order of their weight, because a node is taken only once.

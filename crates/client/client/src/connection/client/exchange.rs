@@ -375,8 +375,8 @@ impl Exchange<'_> {
     }
 
     /// Returns true if `--stop-at` forbids a further batch.
-    pub(crate) fn has_too_many_failures(&self) -> bool {
-        self.is_acting() && self.client.job.excess_failures().is_some()
+    pub(crate) fn has_too_many_failures(&self, batch: Targets<'_>) -> bool {
+        matches!(batch, Targets::Nodes(nodes) if self.is_acting() && self.client.job.must_not_start(nodes))
     }
 
     /// Passes the result in a node's reply to the job.

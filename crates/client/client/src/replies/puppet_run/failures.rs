@@ -154,7 +154,7 @@ impl RunFailure {
 
 /// Returns the error of a package manager in a message that quotes a command and its output, such as
 /// `Execution of '/usr/bin/apt-get install a' returned 100: Reading package lists...`.
-fn package_error_in(message: &str) -> Option<String> {
+pub(crate) fn package_error_in(message: &str) -> Option<String> {
     let (_, command) = message.split_once("Execution of '")?;
     let (_, output) = command.split_once("' returned ")?.1.split_once(": ")?;
     package_error(output.trim_end().trim_end_matches(" (corrective)"))

@@ -14,9 +14,21 @@ const ERROR_CHARACTERS_MAX: usize = 200;
 
 /// Returns one warning for all these nodes, if there are any. Each comes with the error that its agent has
 /// returned instead of the log, if any.
-pub(crate) fn missing_logs_warning(nodes: &[(&str, Option<&str>)]) -> Option<String> {
+pub(crate) fn missing_logs_warning(
+    nodes: &[(&str, Option<&str>)],
+    is_brief: bool,
+) -> Option<String> {
     if nodes.is_empty() {
         return None;
+    }
+    if let [(first, _), others @ ..] = nodes
+        && is_brief
+    {
+        let others =
+            if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+        return Some(format!(
+            "success is unconfirmed on {first}{others}: the agent returned no log, which alone shows a compile error"
+        ));
     }
     let names = some_nodes(nodes.iter().map(|(node, _)| *node).collect::<BTreeSet<_>>(), NAMED);
     let example = nodes.iter().find_map(|(node, error)| Some((node, (*error)?)));

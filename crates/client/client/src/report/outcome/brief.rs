@@ -6,7 +6,7 @@
 //! Failed on web103.example.net: Job for nginx.service failed
 //! Missed 12 nodes: db[1-9] web7 +2 more
 //! Job web-0107 is not finished: 3 done; left: 1 failed, 12 missed, 87 not asked
-//! To let the next run try the failed nodes again: antiphon jobs retry web-0107
+//! Repair the cause, and then try the failed nodes again: antiphon jobs retry web-0107
 //! ```
 //!
 //! Warnings that a person must not overlook come first, and take further rows. So do the names of missed
@@ -14,7 +14,6 @@
 
 mod failure;
 mod names;
-mod next_step;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -25,7 +24,8 @@ use antiphon_wire::Identity;
 pub(crate) use self::failure::Failure;
 use self::names::fold;
 use super::lines::{self, WITHOUT_GATEWAY};
-use super::{Ending, JobRun, JobUse, majority};
+use super::steps::{self, Step};
+use super::{Ending, JobRun, JobUse};
 use crate::job::{Job, JobSummary, State, Work};
 use crate::shortfall::missed::MissedInRegion;
 use crate::text::{height_at_terminal, some_nodes};
@@ -42,6 +42,8 @@ const NAME_ROWS_MAX: usize = 2;
 const NAME_ROWS_MAX_WITHOUT_JOB: usize = 10;
 /// The maximum number of regions to name.
 const REGIONS_NAMED: usize = 3;
+/// The text between a step's purpose and its command.
+const BEFORE_COMMAND: &str = ": antiphon ";
 
 /// The nodes that have not got the request.
 struct Unreached<'a> {
@@ -63,12 +65,12 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
             status.extend(counts(run.job, &unreached, ending));
         }
         JobUse::None | JobUse::Exceptions(_) => {
-            let regions = missing_regions(ending, None);
-            status.extend((!regions.is_empty()).then(|| format!("Regions: {}", listed(&regions))));
+            status.extend(missing_regions(ending, None).map(|it| format!("Regions: {it}")));
         }
     }
-    let step = next_step::lines(ending);
-    let fixed = rows(&step) + rows(&unreached.lines(1, ending));
+    let step = first_step(ending);
+    let name_rows = name_rows(ending);
+    let fixed = rows(&step) + rows(&unreached.lines(1, name_rows, ending));
     let failure_rows = |status: &[String]| ROWS_MAX.saturating_sub(rows(status) + fixed);
     let wanted = if ending.failure.is_some() { FAILURE_ROWS_WANTED } else { 0 };
     if let Some(longer) = with_details(&status, ending).filter(|it| failure_rows(it) >= wanted) {
@@ -79,7 +81,51 @@ pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
     let room = failure_rows(&status).clamp(least, FAILURE_ROWS_MAX);
     let failure = Vec::from_iter(ending.failure.iter().map(|it| it.line_within(room * COLUMNS)));
     let free = ROWS_MAX.saturating_sub(rows(&failure) + rows(&status) + rows(&step));
-    [warnings(ending), failure, unreached.lines(free, ending), status, step].concat()
+    [warnings(ending), failure, unreached.lines(free, name_rows, ending), status, step].concat()
+}
+
+/// Returns the closing lines of a command in which nothing has failed, and that has no job.
+pub(super) fn routine(ending: &Ending<'_>) -> Vec<String> {
+    let mut lines = warnings(ending);
+    lines.extend(Unreached::of(ending).lines(NAME_ROWS_MAX, NAME_ROWS_MAX, ending));
+    if ending.has_missed_change() {
+        let steps = steps::of_command(ending);
+        let rerun = steps.iter().filter(|step| matches!(step, Step::RerunWith(_)));
+        lines.extend(rerun.flat_map(|step| ending.lines_of(step)));
+    }
+    lines
+}
+
+/// Returns the lines of the first step, with the rerun that it needs. The steps to undo are among the warnings.
+fn first_step(ending: &Ending<'_>) -> Vec<String> {
+    let steps = steps::of_command(ending);
+    let mut steps = steps.iter().filter(|step| !matches!(step, Step::Undo(_)));
+    let first = steps.next();
+    let is_repair = matches!(first, Some(Step::FixCachedCatalog));
+    let needed = steps.filter(|step| {
+        matches!(step, Step::RerunAfterRetry(_)) || (is_repair && matches!(step, Step::Retry))
+    });
+    first
+        .into_iter()
+        .chain(needed)
+        .flat_map(|it| ending.lines_of(it))
+        .flat_map(with_command_apart)
+        .collect()
+}
+
+/// Gives the command of a step its own row, if the terminal would otherwise break it and that costs no row.
+fn with_command_apart(step: String) -> Vec<String> {
+    let apart = step
+        .split_once(BEFORE_COMMAND)
+        .map(|(purpose, command)| vec![format!("{purpose}:"), format!("  antiphon {command}")]);
+    let whole = vec![step];
+    apart.filter(|apart| rows(apart) <= rows(&whole)).unwrap_or(whole)
+}
+
+/// Returns the most rows for a list of names.
+fn name_rows(ending: &Ending<'_>) -> usize {
+    let has_job = ending.job().is_some_and(Job::has_user_chosen_name);
+    if has_job { NAME_ROWS_MAX } else { NAME_ROWS_MAX_WITHOUT_JOB }
 }
 
 impl<'a> Unreached<'a> {
@@ -105,22 +151,24 @@ impl<'a> Unreached<'a> {
         self.unnamed.saturating_add(self.missed.len() as u64)
     }
 
-    /// Names the missed nodes, if possible within `free` rows.
-    fn lines(&self, free: usize, ending: &Ending<'_>) -> Vec<String> {
+    /// Names the missed nodes, if possible within `free` rows, and at most in `rows_max`.
+    fn lines(&self, free: usize, rows_max: usize, ending: &Ending<'_>) -> Vec<String> {
         let by_region = &ending.shortfall.missed;
-        let has_job = ending.job().is_some_and(Job::has_user_chosen_name);
-        let free = if has_job { free.min(NAME_ROWS_MAX) } else { free }.max(1);
+        let free = free.clamp(1, rows_max);
+        let lead = format!("Missed {}", human::count(self.count(), "node"));
+        if self.missed.is_empty() && self.unnamed > 0 && !ending.shortfall.is_for_all {
+            return vec![format!("{lead} that may not match the filter")];
+        }
         // These lines also show each node's region and state.
         let detailed = by_region.lines();
         let are_all = by_region.names_in_lines().count() == self.missed.len();
         if self.count() == 0 || (are_all && rows(&detailed) <= free) {
             return detailed;
         }
-        let lead = format!("Missed {}", human::count(self.count(), "node"));
         if self.missed.is_empty() {
             return vec![lead];
         }
-        let rows = if has_job { free } else { NAME_ROWS_MAX_WITHOUT_JOB };
+        let rows = if rows_max == NAME_ROWS_MAX { free } else { rows_max };
         let width = |rows: usize| rows * COLUMNS - lead.len() - ": ".len();
         let names = fold(&self.missed, self.unnamed, width(free), width(rows));
         vec![format!("{lead}: {names}")]
@@ -132,7 +180,7 @@ fn counts(job: &Job, unreached: &Unreached<'_>, ending: &Ending<'_>) -> Option<S
     let progress = job.progress();
     let summary = JobSummary::new(job.path().unwrap_or(Path::new("")), progress);
     let may_not_match = summary.may_not_match as u64;
-    let not_asked = if majority::has_stopped(job) {
+    let not_asked = if job.is_stopped_by_majority() {
         "not asked because most nodes so far have failed"
     } else if job.excess_failures().is_some() {
         "not asked (--stop-at)"
@@ -148,8 +196,7 @@ fn counts(job: &Job, unreached: &Unreached<'_>, ending: &Ending<'_>) -> Option<S
     let waiting = waiting.into_iter().filter(|(count, _)| *count > 0);
     left.extend(waiting.map(|(count, state)| format!("{count} {state}")));
     let has_name = job.has_user_chosen_name();
-    let regions = missing_regions(ending, has_name.then_some(&summary));
-    left.extend((!regions.is_empty()).then(|| listed(&regions)));
+    left.extend(missing_regions(ending, has_name.then_some(&summary)));
     if job.path().is_some() {
         left.extend(summary.debts());
     }
@@ -163,7 +210,7 @@ fn counts(job: &Job, unreached: &Unreached<'_>, ending: &Ending<'_>) -> Option<S
 }
 
 /// Describes the regions that a job has left open, and any others that the command has not reached.
-fn missing_regions(ending: &Ending<'_>, job: Option<&JobSummary>) -> Vec<String> {
+fn missing_regions(ending: &Ending<'_>, job: Option<&JobSummary>) -> Option<String> {
     let missing = ending.shortfall.missing();
     let lost = missing.regions.iter().chain(&missing.away);
     let mut regions = job.map(|job| job.open_regions().to_vec()).unwrap_or_default();
@@ -171,17 +218,14 @@ fn missing_regions(ending: &Ending<'_>, job: Option<&JobSummary>) -> Vec<String>
         let state = if lost.is_limited() { "not fully reached" } else { "not reached" };
         regions.push(format!("{} {state}", lost.region));
     }
-    regions
-}
-
-fn listed(regions: &[String]) -> String {
-    some_nodes(regions.iter().map(String::as_str), REGIONS_NAMED)
+    let listed = some_nodes(regions.iter().map(String::as_str), REGIONS_NAMED);
+    if listed.is_empty() { None } else { Some(listed) }
 }
 
 /// Returns these lines with the command that shows the rest, if the job is stored.
 fn with_details(status: &[String], ending: &Ending<'_>) -> Option<Vec<String>> {
-    let JobUse::Run(JobRun { job, .. }) = &ending.job else { return None };
-    let details = format!("Details: antiphon jobs show {}", next_step::stored_name(job)?);
+    let JobUse::Run(_) = &ending.job else { return None };
+    let details = format!("Details: antiphon jobs show {}", ending.stored_name()?);
     let (counts, others) = status.split_last()?;
     let apart = vec![counts.clone(), details.clone()];
     let joined = vec![format!("{counts}. {details}")];
@@ -193,7 +237,7 @@ fn warnings(ending: &Ending<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     if let JobUse::Run(run) = &ending.job {
         warnings.extend(lines::storage_warnings(run));
-        warnings.extend(lines::unconfirmed_nodes(run.job));
+        warnings.extend(lines::unconfirmed_nodes(run.job, true));
         let is_blind = run.job.has_user_chosen_name() && run.job.progress().is_blind;
         warnings.extend(is_blind.then(|| WITHOUT_GATEWAY.to_owned()));
     }
@@ -201,7 +245,7 @@ fn warnings(ending: &Ending<'_>) -> Vec<String> {
     // They were printed during the discovery too, and may have scrolled away.
     warnings.extend(ending.shortfall.missing().sources.iter().map(|it| format!("warning: {it}")));
     let Some(job) = ending.job() else { return warnings };
-    let rows = if job.has_user_chosen_name() { NAME_ROWS_MAX } else { NAME_ROWS_MAX_WITHOUT_JOB };
+    let rows = name_rows(ending);
     let silent = if job.action().is_none_or(Work::may_change) {
         "check these silent nodes, which may have run the action"
     } else {
@@ -218,7 +262,9 @@ fn warnings(ending: &Ending<'_>) -> Vec<String> {
             warnings.push(format!("warning: {text}: {}", fold(&nodes, 0, COLUMNS, rows * COLUMNS)));
         }
     }
-    warnings.extend(lines::reminders(job));
+    let undos = steps::undos(job.progress());
+    warnings
+        .extend(undos.iter().flat_map(|it| ending.lines_of(it)).map(|it| format!("warning: {it}")));
     warnings
 }
 

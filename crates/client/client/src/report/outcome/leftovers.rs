@@ -44,11 +44,6 @@ impl Leftovers {
         self.waiting == Some(Waiting::Missed)
     }
 
-    /// Returns true if a later run may still reach a node.
-    pub(super) fn has_waiting_nodes(self) -> bool {
-        self.waiting.is_some()
-    }
-
     pub(super) fn may_not_match(self) -> bool {
         self.waiting == Some(Waiting::MayNotMatch)
     }
@@ -68,7 +63,7 @@ impl Leftovers {
     }
 
     /// Returns the step that finishes the job without these nodes.
-    pub(crate) fn finishing_step(self, name: &str) -> String {
+    pub(super) fn finishing_step(self, name: &str) -> String {
         let disabled = self.has_disabled.then_some(("the disabled nodes", "--disabled"));
         let waiting = self.waiting.map(|waiting| match waiting {
             Waiting::MayNotMatch => ("the missed nodes, even if some do match", "--may-not-match"),

@@ -3,19 +3,15 @@
 //! At a terminal, [`brief`](super::brief) replaces them if the command has failed or is unfinished.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
-use antiphon_output::{human, quoted};
+use antiphon_output::human;
 use antiphon_wire::Identity;
 
-use super::steps::{
-    Detail, has_results_to_fetch, hold_of, rerun_option, resume_step, retry_silent_step,
-    retry_step, steps, undos,
-};
-use super::{Ending, JobRun, JobUse, Leftovers, Offer, majority, offline};
-use crate::job::{Job, JobKind, Scope, State, format_rfc3339, name_of_stored};
+use super::steps;
+use super::{Ending, JobRun, JobUse};
+use crate::job::{Job, JobKind, Progress, State, format_rfc3339};
 use crate::replies::puppet_run::missing_logs_warning;
-use crate::shortfall::Shortfall;
+use crate::shortfall::{MissedChange, Shortfall};
 use crate::text::some_nodes;
 
 /// The maximum number of nodes to name in a line.
@@ -29,40 +25,51 @@ const MESSAGES_SHOWN: usize = 10;
 /// refuses another selection.
 pub(crate) const WITHOUT_GATEWAY: &str = "note: no gateway lists the offline nodes, so the job can finish without them; to include them in future jobs, use --nodes or --dm puppetdb";
 
-/// The step for the nodes that a strict command has missed.
-pub(super) const CHECK_MISSED_NODES: &str =
-    "Check these nodes. To continue without one, list it in a file and add --except FILE";
-
 /// Returns the closing lines of a command.
 pub(super) fn closing(ending: &Ending<'_>) -> Vec<String> {
     let mut lines = Vec::new();
+    if let JobUse::Run(run) = &ending.job {
+        lines.extend(storage_warnings(run));
+        lines.extend(nothing_sent(run));
+    }
+    lines.extend(ending.job().and_then(silent_nodes));
+    if let JobUse::Run(JobRun { job, .. }) = &ending.job {
+        lines.extend(open_nodes(job, ending));
+        lines.extend(unconfirmed_nodes(job, false));
+    }
+    if ending.shows_missed_nodes() || ending.job().is_some_and(Job::is_named_by_job_option) {
+        lines.extend(missed_nodes(ending.shortfall));
+    }
+    lines.extend(lack_of_lists(ending));
+    let steps = steps::of_command(ending);
+    let steps = steps.iter().flat_map(|step| ending.lines_of(step));
     match &ending.job {
-        JobUse::None => lines.extend(gaps(ending)),
-        JobUse::Exceptions(job) => {
-            lines.extend(silent_nodes(job));
-            lines.extend(gaps(ending));
+        JobUse::Run(JobRun { job, .. }) if ending.reports_named_job() => {
+            lines.extend(standing(job, steps.collect(), ending));
         }
-        JobUse::Run(run) => {
-            lines.extend(storage_warnings(run));
-            lines.extend(nothing_sent(run));
-            lines.extend(silent_nodes(run.job));
-            lines.extend(open_nodes(run.job, ending));
-            lines.extend(unconfirmed_nodes(run.job));
-            if run.job.is_named_by_job_option() {
-                lines.extend(ending.shortfall.missed.lines());
-                lines.extend(standing(run.job, ending));
-            } else {
-                lines.extend(gaps(ending));
-                if ending.continues_troubled_job() {
-                    lines.extend(standing(run.job, ending));
-                } else {
-                    lines.extend(reminders(run.job));
-                    lines.extend(reason_to_stop(run.job, ending));
-                }
-                lines.extend(offer(run, ending));
-            }
-            lines.extend(majority::continuation(run.job));
+        JobUse::Run(JobRun { job, .. }) if ending.is_stopped() => {
+            lines.extend(reason_to_stop(job).into_iter().chain(steps));
         }
+        JobUse::None | JobUse::Exceptions(_) | JobUse::Run(_) => lines.extend(steps),
+    }
+    lines
+}
+
+/// Returns the lines for a command without a terminal whose closing lines do not name the offline nodes.
+pub(crate) fn unreported_nodes(shortfall: &Shortfall) -> Vec<String> {
+    if shortfall.missed_change == MissedChange::None || shortfall.must_report() {
+        return Vec::new();
+    }
+    let mut lines = missed_nodes(shortfall);
+    let retirement = steps::retirement(shortfall.missed.nodes.keys());
+    lines.extend(retirement.map(|step| step.text("", &Progress::default())));
+    lines
+}
+
+fn missed_nodes(shortfall: &Shortfall) -> Vec<String> {
+    let mut lines = shortfall.missed.lines();
+    if shortfall.missed_change == MissedChange::Possible && !shortfall.is_strict {
+        lines.push("These nodes may not match the filter.".to_owned());
     }
     lines
 }
@@ -91,22 +98,6 @@ pub(super) fn nothing_sent(JobRun { job, run, .. }: &JobRun<'_>) -> Option<Strin
         .then(|| "Nothing was sent: this run has not started the action on any node.".to_owned())
 }
 
-/// Returns what a command without `--job` has missed.
-fn gaps(ending: &Ending<'_>) -> Vec<String> {
-    let shortfall = ending.shortfall;
-    let mut lines = Vec::from_iter(advice_on_regions(ending));
-    if shows_missed_nodes(ending) {
-        lines.extend(shortfall.missed.lines());
-    }
-    if !shortfall.is_strict {
-        lines.extend(offline::advice(shortfall).filter(|_| shows_missed_nodes(ending)));
-        return lines;
-    }
-    lines.extend(advice_on_nodes(shortfall));
-    lines.extend(lack_of_lists(ending));
-    lines
-}
-
 /// Returns the warning for a strict command without `--job` that cannot know all nodes.
 pub(super) fn lack_of_lists(ending: &Ending<'_>) -> Option<String> {
     let applies =
@@ -114,36 +105,6 @@ pub(super) fn lack_of_lists(ending: &Ending<'_>) -> Option<String> {
     let cause = ending.shortfall.lack_of_lists(|_| true).filter(|_| applies)?;
     Some(format!(
         "warning: {cause}, so missed nodes may go unnoticed; name the nodes with --nodes, or omit --strict"
-    ))
-}
-
-/// Returns the steps for the nodes that a strict command has missed.
-fn advice_on_nodes(shortfall: &Shortfall) -> Vec<String> {
-    if shortfall.missed.nodes.is_empty() {
-        return Vec::new();
-    }
-    let mut lines = vec![format!("  {CHECK_MISSED_NODES}")];
-    let Some(retirement) = offline::retirement(&shortfall.missed) else { return lines };
-    if !shortfall.is_for_all {
-        lines.push(
-            "  They may not match your filter. With --dm puppetdb, only nodes that PuppetDB selects can be missed"
-                .to_owned(),
-        );
-    }
-    lines.push(format!("  {retirement}"));
-    lines
-}
-
-fn shows_missed_nodes(ending: &Ending<'_>) -> bool {
-    ending.options.is_at_terminal || ending.shortfall.must_report()
-}
-
-/// Returns the steps for the warnings about missing regions, if these make the command fail.
-pub(super) fn advice_on_regions(ending: &Ending<'_>) -> Option<String> {
-    let regions = ending.shortfall.regions_to_allow()?;
-    Some(format!(
-        "If regions stay missing, send the warning to an operator, or accept it with --allow-missing-regions {}",
-        quoted(&regions)
     ))
 }
 
@@ -160,14 +121,14 @@ fn silent_nodes(job: &Job) -> Option<String> {
 }
 
 /// Names the nodes whose success earlier commands could not confirm.
-pub(super) fn unconfirmed_nodes(job: &Job) -> Option<String> {
+pub(super) fn unconfirmed_nodes(job: &Job, is_brief: bool) -> Option<String> {
     // The warning about the command's own nodes has the explanation already.
     if job.has_new_unconfirmed_nodes() {
         let nodes = names(job.earlier_unconfirmed_nodes())?;
         return Some(format!("warning: earlier runs are unconfirmed too: {nodes}"));
     }
     let nodes: Vec<_> = job.earlier_unconfirmed_nodes().map(|node| (node.as_str(), None)).collect();
-    Some(format!("warning: {}", missing_logs_warning(&nodes)?))
+    Some(format!("warning: {}", missing_logs_warning(&nodes, is_brief)?))
 }
 
 /// Names the other nodes that earlier commands have left open.
@@ -190,7 +151,7 @@ fn open_nodes(job: &Job, ending: &Ending<'_>) -> Vec<String> {
         format!("These nodes have not failed, but the playbook ended early and undid some of their steps: {nodes}")
     }));
     lines.extend(messages(job, State::Undone));
-    let is_shown = job.is_named_by_job_option() || shows_missed_nodes(ending);
+    let is_shown = job.is_named_by_job_option() || ending.shows_missed_nodes();
     let shown: BTreeSet<_> = ending.shortfall.missed.names().filter(|_| is_shown).collect();
     let waiting = |state| job.progress().in_state(state);
     // The result of a first run shows these nodes already.
@@ -231,8 +192,8 @@ fn messages(job: &Job, state: State) -> impl Iterator<Item = String> {
     lines.take(MESSAGES_SHOWN)
 }
 
-/// Returns what is left of a named job, and how to continue.
-fn standing(job: &Job, ending: &Ending<'_>) -> Vec<String> {
+/// Returns what is left of a named job, followed by the lines of its steps.
+fn standing(job: &Job, steps: Vec<String>, ending: &Ending<'_>) -> Vec<String> {
     let Some(summary) = job.summary() else { return Vec::new() };
     let (name, done) = (&summary.name, summary.done());
     let mut lines = Vec::new();
@@ -240,161 +201,43 @@ fn standing(job: &Job, ending: &Ending<'_>) -> Vec<String> {
         lines.push(WITHOUT_GATEWAY.to_owned());
     }
     if let Some(at_ms) = job.progress().finished_ms {
-        lines.extend(reminders(job));
-        lines.push(format!(
-            "Job {name} was finished at {}: {}",
-            format_rfc3339(at_ms),
-            summary.result()
-        ));
+        let (at, result) = (format_rfc3339(at_ms), summary.result());
+        lines.extend(steps.iter().map(|step| format!("warning: {step}")));
+        lines.push(format!("Job {name} was finished at {at}: {result}"));
         return lines;
     }
     lines.push(format!("Job {name} is not finished: {done}; left: {}", summary.left()));
-    lines.extend(reason_to_stop_at(job).map(|reason| format!("  {reason}")));
-    if let Some(leftovers) = leftovers(job, ending) {
-        let steps = steps_for_leftovers(name, job, leftovers);
-        lines.extend(steps.iter().map(|step| format!("  {step}")));
-        return lines;
-    }
-    let steps = steps(name, job.progress(), wait_or_widen(job), Detail::Required);
-    lines.extend(steps.iter().map(|step| format!("  {step}")));
-    lines.push(format!("  {}: antiphon jobs show {name}", purpose_of_details(job, ending)));
-    lines
-}
-
-/// Returns the nodes that are left, unless something has kept this run from nodes that it could have reached.
-pub(super) fn leftovers(job: &Job, ending: &Ending<'_>) -> Option<Leftovers> {
-    Leftovers::of(job.progress())
-        .filter(|_| !ending.is_cut_short() && !ending.lacks_region_or_source())
-}
-
-fn steps_for_leftovers(name: &str, job: &Job, leftovers: Leftovers) -> Vec<String> {
-    let progress = job.progress();
-    let mut steps = undos(progress);
-    steps.extend(leftovers.headline().or_else(|| wait_or_widen(job)).map(str::to_owned));
-    steps.extend(retry_step(name, progress));
-    steps.push(leftovers.finishing_step(name));
-    // Neither a playbook nor `--from-job` accepts that option.
-    if leftovers.may_not_match() && !job.is_playbook() && !job.has_origin() {
-        steps.push(
-            "With --dm puppetdb, future jobs wait only for the offline nodes that match."
-                .to_owned(),
-        );
-    }
-    steps.push(format!("To see its nodes: antiphon jobs show {name}"));
-    steps
-}
-
-/// Returns the reason to run `antiphon jobs show`, which has the steps that a run does not print.
-fn purpose_of_details(job: &Job, ending: &Ending<'_>) -> &'static str {
-    let progress = job.progress();
-    let has_open_region = matches!(&progress.scope, Scope::Regions(open) if !open.is_empty());
+    let headline = ending.leftovers().and_then(|it| it.headline()).map(str::to_owned);
+    let mut details =
+        format!("To see what is left, and how to finish without it: antiphon jobs show {name}");
     // This does not offer `--allow-missing-regions`, which changes the exit code but finishes no job.
     if job.is_named_by_job_option() && ending.shortfall.regions_to_allow().is_some() {
-        "If a region stays unreachable, tell an operator. To see what is left, and how to finish without it"
-    } else if progress.count(State::is_waiting) > 0 || has_open_region {
-        "To see what is left, and how to finish without it"
-    } else {
-        "To see its nodes"
+        details.insert_str(0, "If a region stays unreachable, tell an operator. ");
     }
+    let below = reason_to_stop(job).into_iter().chain(headline).chain(steps).chain([details]);
+    lines.extend(below.map(|line| format!("  {line}")));
+    lines
 }
 
-/// Returns a warning for each run that has steps left to undo.
-pub(super) fn reminders(job: &Job) -> impl Iterator<Item = String> {
-    undos(job.progress()).into_iter().map(|line| format!("warning: {line}"))
-}
-
-/// Returns the step for the nodes and regions that a named job has not reached yet, if a run can help.
-pub(super) fn wait_or_widen(job: &Job) -> Option<&'static str> {
-    let progress = job.progress();
-    let waits_for_new_nodes = progress.count(State::is_waiting) > progress.retried().count();
-    if has_results_to_fetch(progress) {
-        Some(
-            "Rerun this command to ask for the missing results again. It does not repeat those runs.",
-        )
-    } else if job.excess_failures().is_some() && progress.counts().running == 0 {
-        None
-    } else if job.is_at_limit() && (waits_for_new_nodes || !progress.scope.is_empty()) {
-        Some("The job has reached its --limit. To continue, raise the limit or remove it.")
-    } else {
-        Some("Rerun this command later. Nodes that have already run the action will not repeat it.")
+/// Returns the reason why a job asks no further nodes.
+fn reason_to_stop(job: &Job) -> Option<String> {
+    if let Some(hold) = &job.progress().hold {
+        return Some(format!("Run {} has failed or was stopped.", hold.run));
     }
-}
-
-/// Returns the reason why a command without `--job` has not asked all its nodes.
-fn reason_to_stop(job: &Job, ending: &Ending<'_>) -> Option<String> {
-    if !ending.is_stopped() {
+    let failures = job.excess_failures()?;
+    if job.majority_rule().is_none() {
+        let nodes = human::count(failures as u64, "node");
+        return Some(format!(
+            "No more requests are sent, because --stop-at does not allow {nodes} to fail or to have no result."
+        ));
+    }
+    if !job.is_stopped_by_majority() {
         return None;
     }
-    reason_to_stop_at(job).or_else(|| hold_of(job)).or_else(|| resume_step(job.progress()))
-}
-
-fn reason_to_stop_at(job: &Job) -> Option<String> {
-    if job.majority_rule().is_some() {
-        return majority::reason(job);
-    }
-    let nodes = human::count(job.excess_failures()? as u64, "node");
+    let all = human::count((failures + job.successes()) as u64, "node");
     Some(format!(
-        "No more requests are sent, because --stop-at does not allow {nodes} to fail or to have no result."
+        "No more requests are sent, because most nodes so far have failed or have no result: {failures} of {all}."
     ))
-}
-
-/// Returns the file with which `--except` finishes a job without a name, if the command should offer that.
-pub(super) fn file_to_offer<'a>(
-    JobRun { job, run, .. }: &JobRun<'a>,
-    ending: &Ending<'_>,
-) -> Option<&'a Path> {
-    let is_watched = ending.options.is_at_terminal || ending.options.is_interrupted;
-    let is_wanted = match run.offer {
-        Offer::Never => false,
-        Offer::Always => true,
-        Offer::IfWatched => {
-            is_watched && (job.progress().needs_search() || has_results_to_fetch(job.progress()))
-        }
-    };
-    // If no node was asked, the same command finishes the job without any option.
-    let can_help = job.progress().excludes_any() && job.progress().runs.is_empty();
-    if is_wanted && can_help { job.path() } else { None }
-}
-
-/// Returns the lines that offer to finish a job without a name.
-fn offer(run: &JobRun<'_>, ending: &Ending<'_>) -> Vec<String> {
-    let job = run.job;
-    // The option alone would not continue such a job.
-    if majority::has_stopped(job) {
-        return retries_before_rerun(job, ending);
-    }
-    let Some(option) = file_to_offer(run, ending).and_then(|file| rerun_option(job, file)) else {
-        return Vec::new();
-    };
-    let purpose = if has_results_to_fetch(job.progress()) {
-        "To ask for the missing results and reach any remaining nodes, without repeating a run"
-    } else if job.progress().has_debts() {
-        "To finish the playbook, with the checks and final steps that it still owes"
-    } else {
-        "To reach the missed nodes later without repeating the action on the others"
-    };
-    let mut lines = retries_before_rerun(job, ending);
-    lines.push(format!("{purpose}, rerun the original command with:"));
-    lines.push(format!("  {option}"));
-    lines
-}
-
-/// Returns the steps without which `--except` would skip the nodes in trouble, such as a failed canary.
-fn retries_before_rerun(job: &Job, ending: &Ending<'_>) -> Vec<String> {
-    // A named job has printed its steps already, and `jobs retry` cannot find a copy of a file.
-    let name = job.path().and_then(name_of_stored).filter(|_| !ending.continues_troubled_job());
-    let Some(name) = name.map(|name| name.to_string()) else { return Vec::new() };
-    let progress = job.progress();
-    let mut lines = Vec::from_iter(retry_step(&name, progress));
-    if ending.is_stopped() && !has_results_to_fetch(progress) {
-        lines.extend(retry_silent_step(&name, progress));
-    }
-    if !lines.is_empty() {
-        lines.push(
-            "  Do that first, or the command below leaves those nodes as they are.".to_owned(),
-        );
-    }
-    lines
 }
 
 fn names<'a>(nodes: impl Iterator<Item = &'a Identity>) -> Option<String> {

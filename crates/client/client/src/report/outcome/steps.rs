@@ -1,23 +1,65 @@
-//! The steps that help an unfinished job: to wait, to retry, or to dismiss.
+//! Chooses the steps that help after a command, in order. Pure. [`wording`] has their sentences.
 //!
-//! A step that makes a node repeat an action, or leaves a node out, says so. `antiphon jobs show` prints
-//! these lines on standard output, where scripts may read them.
+//! People paste the first step, so it never spreads a failure, and never gives up on a node. It restores what was
+//! left midway, retries what has failed, or reruns later, and it never repeats the action on a silent node. The
+//! steps that give up come after it. A terminal shows the first step, and other output shows more.
+
+mod wording;
 
 use std::path::Path;
 
 use antiphon_output::quoted;
-use antiphon_playbook::HERE;
 use antiphon_wire::Identity;
 
-use crate::job::{Gap, Job, JobKind, Progress, Scope, State, name_of_stored};
-use crate::text::some_nodes;
+use super::{Ending, JobRun, JobUse, Leftovers, Offer};
+use crate::job::{Gap, Job, JobKind, NotUndone, Progress, Remark, Scope, State, name_of_stored};
+use crate::shortfall::MissedChange;
+use crate::shortfall::missed::UNKNOWN_REGION;
 
 /// The maximum number of regions that get a step of their own, because a hub may have a thousand sites.
 const REGIONS_MAX: usize = 5;
 /// The same for runs of a playbook, and for tasks.
 const RUNS_MAX: usize = 10;
-/// The maximum number of nodes to name in a step.
-const NAMED: usize = 10;
+
+/// One thing that a person can do.
+#[derive(Clone, Debug)]
+pub(crate) enum Step<'a> {
+    Undo(&'a NotUndone),
+    EndHold,
+    Resume(&'a str),
+    /// Runs a playbook without a job again.
+    RepeatPlaybook,
+    Retry,
+    RetryDisabled,
+    RerunLater,
+    FetchResults,
+    RaiseLimit,
+    /// Continues the job from another command line, with this option.
+    Continue(String),
+    /// Reruns a command without `--job`, with this option.
+    RerunWith(String),
+    /// Does the same after a retry.
+    RerunAfterRetry(String),
+    CheckSilent,
+    ShowTask(&'a str, Vec<&'a Identity>),
+    FixCachedCatalog,
+    AvoidDaemon,
+    OmitStrict(&'a str),
+    /// Reports missing regions, or accepts them with this value of `--allow-missing-regions`.
+    ReportRegions(String),
+    CheckMissed,
+    SelectWithPuppetDb,
+    RetrySilent,
+    /// Gives up on some nodes. Has the cost, and the arguments of `antiphon jobs dismiss`.
+    Dismiss(&'static str, &'static str),
+    DismissLeftovers(Leftovers),
+    DismissRegion(&'a str, Gap),
+    DismissCheck(&'a str),
+    /// Continues despite the automatic stop, by the job's file if it has one.
+    GoOn(&'a Job),
+    /// Retires a node of this region, or of one of several.
+    Retire(Option<&'a str>),
+}
 
 /// The steps that a screen has room for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,263 +70,274 @@ pub(crate) enum Detail {
     All,
 }
 
-/// Returns a line for each step. `wait` is the line for nodes and regions that a later run can reach.
-pub(crate) fn steps(
-    name: &str,
-    progress: &Progress,
-    wait: Option<&str>,
+/// Returns the steps after a command.
+pub(super) fn of_command<'a>(ending: &'a Ending<'_>) -> Vec<Step<'a>> {
+    let JobUse::Run(run) = &ending.job else { return for_shortfall(ending) };
+    let job = run.job;
+    let mut steps = if ending.reports_named_job() {
+        of_job(job.progress(), next_run(job), Detail::Required, ending.leftovers())
+    } else {
+        for_unnamed_job(run, ending)
+    };
+    if job.is_stopped_by_majority() {
+        steps.push(Step::GoOn(job));
+    }
+    if !job.is_named_by_job_option() {
+        steps.extend(for_shortfall(ending));
+    } else if ending.leftovers().is_some_and(Leftovers::may_not_match)
+        && !job.is_playbook()
+        && !job.has_origin()
+    {
+        steps.push(Step::SelectWithPuppetDb);
+    }
+    steps
+}
+
+/// Returns the steps for a job with a name. `next_run` reaches the nodes and regions that it waits for.
+pub(crate) fn of_job<'a>(
+    progress: &'a Progress,
+    next_run: Option<Step<'a>>,
     detail: Detail,
-) -> Vec<String> {
-    let mut lines = undos(progress);
+    leftovers: Option<Leftovers>,
+) -> Vec<Step<'a>> {
     if progress.is_finished() {
-        return lines;
+        return undos(progress);
     }
-    lines.extend(hold(name, progress));
-    // The other steps would be refused for the nodes that such a run has reserved.
-    if let Some(step) = resume_step(progress) {
-        lines.push(step);
-        return lines;
+    let mut steps = restorations(progress);
+    // The other steps would be refused for the nodes that an interrupted run has reserved.
+    if !progress.runs.is_empty() {
+        return steps;
     }
-    lines.extend(wait.filter(|_| progress.hold.is_none() && can_wait(progress)).map(str::to_owned));
-    lines.extend(for_failed_tasks(progress));
+    steps.extend(repairs(progress));
+    if progress.hold.is_none() {
+        if can_retry(progress) {
+            steps.push(Step::Retry);
+        }
+        if can_wait(progress) {
+            steps.extend(next_run);
+        }
+        if has_only_disabled_failures(progress) {
+            steps.push(Step::RetryDisabled);
+        }
+    }
+    if has(progress, State::Silent) {
+        steps.push(Step::CheckSilent);
+    }
+    let tasks = progress.tasks.group(progress.in_state(State::Failed)).into_iter();
+    steps.extend(tasks.filter_map(|(id, nodes)| Some(Step::ShowTask(id?, nodes))).take(RUNS_MAX));
+    match leftovers {
+        Some(leftovers) => steps.push(Step::DismissLeftovers(leftovers)),
+        None => steps.extend(ways_to_give_up(progress, detail)),
+    }
+    steps
+}
+
+/// Returns the steps for what earlier runs of a playbook have left midway.
+fn restorations(progress: &Progress) -> Vec<Step<'_>> {
+    let hold = progress.hold.iter().map(|_| Step::EndHold);
+    let resume = progress.runs.first().map(|run| Step::Resume(run));
+    undos(progress).into_iter().chain(hold).chain(resume).collect()
+}
+
+/// Returns a step for each run that has steps left to undo, the latest first.
+pub(crate) fn undos(progress: &Progress) -> Vec<Step<'_>> {
+    progress.undos.open.iter().rev().take(RUNS_MAX).map(Step::Undo).collect()
+}
+
+/// Returns the step for the nodes and regions that a named job has not reached yet, if a run can help.
+fn next_run(job: &Job) -> Option<Step<'static>> {
+    let progress = job.progress();
+    let retried = progress.retried().count();
+    let waits_for_new_nodes = progress.count(State::is_waiting) > retried;
+    if has_results_to_fetch(progress) {
+        Some(Step::FetchResults)
+    } else if job.excess_failures().is_some() && progress.counts().running + retried == 0 {
+        None
+    } else if job.is_at_limit() && (waits_for_new_nodes || !progress.scope.is_empty()) {
+        Some(Step::RaiseLimit)
+    } else {
+        Some(Step::RerunLater)
+    }
+}
+
+fn for_unnamed_job<'a>(run: &JobRun<'a>, ending: &Ending<'_>) -> Vec<Step<'a>> {
+    let (job, progress) = (run.job, run.job.progress());
+    let mut steps = restorations(progress);
+    if !progress.runs.is_empty() {
+        return steps;
+    }
+    if run.run.has_midway_nodes && job.path().is_none() {
+        steps.push(Step::RepeatPlaybook);
+    }
+    // `antiphon jobs` cannot find a copy of a file.
+    let is_amendable = job.path().and_then(name_of_stored).is_some();
+    // Without a terminal, any further message would make cron send mail.
+    let offers_retry = job.is_stopped_by_majority()
+        || (ending.options.is_at_terminal && run.run.offer != Offer::Never && !run.run.is_playbook);
+    let has_retry = is_amendable && can_retry(progress);
+    let is_stopped_by_silence = is_amendable
+        && ending.is_stopped()
+        && has(progress, State::Silent)
+        && !has_results_to_fetch(progress);
+    let mut file = file_to_offer(run, ending);
+    if offers_retry && (has_retry || is_stopped_by_silence) {
+        file = job.path();
+    }
+    let Some(option) = file.and_then(|file| rerun_option(job, file)) else { return steps };
+    steps.extend(repairs(progress));
+    if has_retry {
+        steps.extend([Step::Retry, Step::RerunAfterRetry(option)]);
+    } else if is_stopped_by_silence {
+        steps.extend([Step::CheckSilent, Step::RerunAfterRetry(option)]);
+    } else if !job.is_stopped_by_majority() {
+        steps.push(Step::RerunWith(option));
+    }
+    if is_stopped_by_silence {
+        steps.push(Step::RetrySilent);
+    }
+    steps
+}
+
+/// Returns the steps for the regions and nodes that a command without `--job` has missed.
+fn for_shortfall<'a>(ending: &'a Ending<'_>) -> Vec<Step<'a>> {
+    let shortfall = ending.shortfall;
+    let mut steps = Vec::from_iter(shortfall.regions_to_allow().map(Step::ReportRegions));
+    let is_strict = shortfall.is_strict && !shortfall.missed.nodes.is_empty();
+    if is_strict {
+        steps.push(Step::CheckMissed);
+    }
+    if is_strict && !shortfall.is_for_all {
+        steps.push(Step::SelectWithPuppetDb);
+    }
+    if is_strict || (shortfall.missed_change != MissedChange::None && ending.shows_missed_nodes()) {
+        steps.extend(retirement(shortfall.missed.nodes.keys()));
+    }
+    steps
+}
+
+/// Returns the step that retires a missed node of these regions.
+pub(super) fn retirement<'a>(regions: impl Iterator<Item = &'a String>) -> Option<Step<'a>> {
+    let regions: Vec<_> = regions.filter(|region| *region != UNKNOWN_REGION).collect();
+    match regions.as_slice() {
+        [] => None,
+        [only] => Some(Step::Retire(Some(only))),
+        [_, _, ..] => Some(Step::Retire(None)),
+    }
+}
+
+/// Returns the steps for failures that a plain retry would only repeat.
+fn repairs(progress: &Progress) -> Vec<Step<'_>> {
+    let mut steps = Vec::new();
     if progress.cached() > 0 {
-        lines.push(format!(
-            "Puppet keeps its cached catalog on {} of the failed nodes, which --stop-at ignores. Change their puppet.conf before a retry, or pass use_cached_catalog in a new job.",
-            progress.cached()
-        ));
+        steps.push(Step::FixCachedCatalog);
     }
-    lines.extend(for_failed_nodes(name, progress));
-    lines.extend(for_other_asked_nodes(name, progress));
-    lines.extend(for_regions(name, progress, detail));
+    if progress.nodes_with(Remark::RefusedByDaemon).next().is_some() {
+        steps.push(Step::AvoidDaemon);
+    }
+    steps
+}
+
+/// Returns the steps that repeat the action on silent nodes, or finish a job without some of its work.
+fn ways_to_give_up(progress: &Progress, detail: Detail) -> Vec<Step<'_>> {
+    let has = |state| has(progress, state);
+    let (has_disabled, has_others) =
+        (progress.disabled_nodes().next().is_some(), !has_only_disabled_failures(progress));
+    let gives_up_waiting = detail == Detail::All && progress.count(State::is_waiting) > 0;
+    let mut steps = Vec::new();
+    if has(State::Silent) {
+        steps.push(Step::RetrySilent);
+    }
+    let dismissals = [
+        (has_disabled, "To continue without the disabled nodes", "--disabled"),
+        (has(State::Failed) && has_others, "To continue without the failed nodes", "--failed"),
+        (
+            has(State::Undone),
+            "To leave out the undone nodes, so that they never complete the playbook",
+            "--undone",
+        ),
+        (
+            progress.done_but_not_undone() > 0,
+            "To leave out a node without undoing its steps",
+            "NODE",
+        ),
+        (has(State::Passed), "To leave the nodes that were left midway as they are", "--passed"),
+        (has(State::Silent), "To continue without the silent nodes", "--silent"),
+        (
+            has_running_task(progress),
+            "To continue without the results of the running nodes",
+            "--running",
+        ),
+        (gives_up_waiting, "To continue without a missed node", "NODE"),
+        (
+            gives_up_waiting && has(State::Absent),
+            "To continue without the missed nodes that may not match",
+            "--may-not-match",
+        ),
+        (gives_up_waiting, "To continue without all missed nodes", "--missed"),
+    ];
+    let dismissals = dismissals.into_iter().filter(|(applies, ..)| *applies);
+    steps.extend(dismissals.map(|(_, cost, arguments)| Step::Dismiss(cost, arguments)));
+    steps.extend(for_regions(progress, detail));
     if detail == Detail::All {
-        lines.extend(progress.owed_checks().into_iter().take(REGIONS_MAX).map(|region| {
-            format!(
-                "To continue without the check of {region}, and without its remaining nodes: antiphon jobs dismiss {name} --region {}",
-                quoted(region)
-            )
-        }));
+        steps.extend(progress.owed_checks().into_iter().take(REGIONS_MAX).map(Step::DismissCheck));
     }
-    if detail == Detail::All && progress.count(State::is_waiting) > 0 {
-        lines.push(format!("To continue without a missed node: antiphon jobs dismiss {name} NODE"));
-        lines.extend(has(progress, State::Absent).then(|| {
-            format!(
-                "To continue without the missed nodes that may not match: antiphon jobs dismiss {name} --may-not-match"
-            )
-        }));
-        lines.push(format!(
-            "To continue without all missed nodes: antiphon jobs dismiss {name} --missed"
-        ));
-    }
-    lines
+    steps
 }
 
-/// Returns the step for a job with an interrupted run.
-pub(super) fn resume_step(progress: &Progress) -> Option<String> {
-    let run = progress.runs.first()?;
-    Some(format!("A run was interrupted. To continue it: antiphon playbook resume {run}"))
-}
-
-/// Returns a line for each run that has steps left to undo, the latest first.
-pub(crate) fn undos(progress: &Progress) -> Vec<String> {
-    let lines = progress.undos.open.iter().rev().map(|left| {
-        let host = left.on_this_host.then_some(HERE).into_iter();
-        let nodes = some_nodes(host.chain(left.nodes.iter().map(Identity::as_str)), NAMED);
-        format!(
-            "Steps were not undone on {nodes}. To undo them: antiphon playbook undo {}",
-            left.run
-        )
-    });
-    lines.take(RUNS_MAX).collect()
-}
-
-/// Returns the reason why a held job asks no node, and how to end that.
-pub(super) fn hold_of(job: &Job) -> Option<String> {
-    hold(&job.summary()?.name, job.progress())
-}
-
-fn hold(name: &str, progress: &Progress) -> Option<String> {
-    let (run, step) = (&progress.hold.as_ref()?.run, end_of_hold(name, progress));
-    Some(format!("The job is held, because run {run} has failed or was stopped. {step}"))
-}
-
-/// Returns the step that ends the hold of a job.
-pub(crate) fn end_of_hold(name: &str, progress: &Progress) -> String {
-    let effect = nodes_to_retry(progress)
-        .map_or_else(String::new, |nodes| format!(" and repeat all steps on {nodes}"));
-    format!("To end the hold{effect}: antiphon jobs retry {name}")
-}
-
-/// Describes the nodes that `antiphon jobs retry` takes without options, if there are any.
-fn nodes_to_retry(progress: &Progress) -> Option<String> {
-    let others = match (has(progress, State::Failed), has(progress, State::Undone)) {
-        (true, true) => Some("the failed and the undone nodes"),
-        (true, false) => Some("the failed nodes"),
-        (false, true) => Some("the undone nodes"),
-        (false, false) => None,
-    };
-    if !has(progress, State::Passed) {
-        return others.map(str::to_owned);
-    }
-    let midway = "the nodes that were left midway";
-    Some(others.map_or_else(|| midway.to_owned(), |others| format!("{midway}, and on {others}")))
-}
-
-/// Returns true if a playbook has ended early for nodes that have not failed.
-fn has_unfinished_nodes(progress: &Progress) -> bool {
-    has(progress, State::Undone) || has(progress, State::Passed)
-}
-
-/// Returns the commands that show the output of failed tasks, which is still on their nodes.
-fn for_failed_tasks(progress: &Progress) -> impl Iterator<Item = String> {
-    let groups = progress.tasks.group(progress.in_state(State::Failed)).into_iter();
-    let lines = groups.filter_map(|(id, nodes)| {
-        let nodes = some_nodes(nodes.into_iter().map(Identity::as_str), NAMED);
-        Some(format!("To see the task's output on {nodes}: antiphon tasks status {}", quoted(id?)))
-    });
-    lines.take(RUNS_MAX)
-}
-
-/// Returns the step that lets the next run repeat the action on the failed nodes, if there are any.
-pub(super) fn retry_step(name: &str, progress: &Progress) -> Option<String> {
-    let retried = nodes_to_retry(progress)?;
-    let purpose = if has_unfinished_nodes(progress) {
-        format!("To repeat all steps on {retried}")
-    } else if are_all_failed_nodes_disabled(progress) {
-        "To try the disabled nodes again, once Puppet is enabled there".to_owned()
-    } else {
-        "To let the next run try the failed nodes again".to_owned()
-    };
-    Some(format!("{purpose}: antiphon jobs retry {name}"))
-}
-
-/// Does the same as [`retry_step`] for the silent nodes.
-pub(super) fn retry_silent_step(name: &str, progress: &Progress) -> Option<String> {
-    // That option also takes the nodes with a running task.
-    let nodes = if has_running_task(progress) { "silent and the running" } else { "silent" };
-    has(progress, State::Silent).then(|| {
-        format!(
-            "To let the next run try the {nodes} nodes again, although they may have run the action: antiphon jobs retry {name} --silent"
-        )
-    })
-}
-
-fn has_running_task(progress: &Progress) -> bool {
-    progress.counts().running > progress.followable(State::Running)
-}
-
-fn are_all_failed_nodes_disabled(progress: &Progress) -> bool {
-    progress.disabled_nodes().count() == progress.count(|state| state == State::Failed)
-}
-
-fn dismissals_of_failed_nodes(dismiss: &str, progress: &Progress) -> Vec<String> {
-    if progress.disabled_nodes().next().is_none() {
-        vec![format!("To continue without them: {dismiss} --failed")]
-    } else if are_all_failed_nodes_disabled(progress) {
-        vec![format!("To continue without them: {dismiss} --disabled")]
-    } else {
-        vec![
-            format!("To continue without the disabled nodes: {dismiss} --disabled"),
-            format!("To continue without the failed and the disabled nodes: {dismiss} --failed"),
-        ]
-    }
-}
-
-fn for_failed_nodes(name: &str, progress: &Progress) -> Vec<String> {
-    if nodes_to_retry(progress).is_none() {
-        return Vec::new();
-    }
-    let (retry, dismiss) =
-        (format!("antiphon jobs retry {name}"), format!("antiphon jobs dismiss {name}"));
-    let mut lines = Vec::from_iter(retry_step(name, progress));
-    if !has_unfinished_nodes(progress) {
-        lines.extend(dismissals_of_failed_nodes(&dismiss, progress));
-        return lines;
-    }
-    // The line about a hold has this step already.
-    if progress.hold.is_some() {
-        lines.clear();
-    }
-    if has(progress, State::Failed) {
-        lines.extend([
-            format!("To continue without the failed nodes: {dismiss} --failed"),
-            format!(
-                "  and then, to repeat all steps on the unfinished nodes and any failed ones: {retry}"
-            ),
-        ]);
-    }
-    lines.extend(has(progress, State::Undone).then(|| format!(
-        "To leave out the undone nodes, so that they never complete the playbook: {dismiss} --undone"
-    )));
-    lines
-}
-
-fn for_other_asked_nodes(name: &str, progress: &Progress) -> Vec<String> {
-    let dismiss = format!("antiphon jobs dismiss {name}");
-    let mut lines = Vec::new();
-    if progress.done_but_not_undone() > 0 {
-        lines.push(format!("To leave out a node without undoing its steps: {dismiss} NODE"));
-    }
-    if has(progress, State::Passed) {
-        lines.push(format!(
-            "To leave the nodes that were left midway as they are: {dismiss} --passed"
-        ));
-    }
-    if let Some(step) = retry_silent_step(name, progress) {
-        lines.push(step);
-        let nodes = if has(progress, State::Running) { "the silent nodes" } else { "them" };
-        lines.push(format!("To continue without {nodes}: {dismiss} --silent"));
-    }
-    if has_running_task(progress) {
-        lines.push(format!(
-            "To continue without the results of the running nodes: {dismiss} --running"
-        ));
-    }
-    lines
-}
-
-fn has(progress: &Progress, wanted: State) -> bool {
-    progress.count(|state| state == wanted) > 0
-}
-
-fn for_regions(name: &str, progress: &Progress, detail: Detail) -> Vec<String> {
+fn for_regions(progress: &Progress, detail: Detail) -> Vec<Step<'_>> {
     let Scope::Regions(open) = &progress.scope else { return Vec::new() };
     // Regions for which waiting does not help come first, so that the limit hides none of them.
     let (gone, others): (Vec<_>, Vec<_>) =
         open.iter().partition(|(_, gap)| **gap == Gap::Unexpected);
     let others =
         others.into_iter().filter(|(_, gap)| detail == Detail::All || **gap == Gap::Unlisted);
-    let step = |(region, gap): (&String, &Gap)| {
-        let dismiss = format!("antiphon jobs dismiss {name} --region {}", quoted(region));
-        match gap {
-            Gap::Unexpected => {
-                format!("Region {region} is no longer expected. To continue without it: {dismiss}")
-            }
-            Gap::Unlisted => {
-                format!(
-                    "Region {region} has no node list. To finish the job without one, omit --strict."
-                )
-            }
-            Gap::Unreached | Gap::Unnamed(_) => {
-                format!("To continue without region {region}: {dismiss}")
-            }
-        }
-    };
-    gone.into_iter().chain(others).take(REGIONS_MAX).map(step).collect()
+    let regions = gone.into_iter().chain(others).take(REGIONS_MAX);
+    regions
+        .map(|(region, gap)| match gap {
+            Gap::Unlisted => Step::OmitStrict(region),
+            Gap::Unexpected | Gap::Unreached | Gap::Unnamed(_) => Step::DismissRegion(region, *gap),
+        })
+        .collect()
 }
 
-/// Returns true if the job has started Puppet runs whose results a later run can fetch.
-pub(super) fn has_results_to_fetch(progress: &Progress) -> bool {
-    progress.followable(State::Running) + progress.followable(State::Silent) > 0
+/// Returns the file with which `--except` finishes a job without a name, if the command should offer that.
+pub(super) fn file_to_offer<'a>(
+    JobRun { job, run, .. }: &JobRun<'a>,
+    ending: &Ending<'_>,
+) -> Option<&'a Path> {
+    let progress = job.progress();
+    let is_watched = ending.options.is_at_terminal || ending.options.is_interrupted;
+    let is_wanted = match run.offer {
+        Offer::Never => false,
+        Offer::Always => true,
+        Offer::IfWatched => {
+            is_watched && (progress.needs_search() || has_results_to_fetch(progress))
+        }
+    };
+    // If no node was asked, the same command finishes the job without any option.
+    if is_wanted && progress.excludes_any() && progress.runs.is_empty() { job.path() } else { None }
 }
 
 /// Returns the option with which the original command continues the job in a file.
-pub(super) fn rerun_option(job: &Job, file: &Path) -> Option<String> {
+fn rerun_option(job: &Job, file: &Path) -> Option<String> {
     let has_limit = job.definition().is_some_and(|stored| stored.selection.limit.is_some());
     // With `--except`, the limit would choose further nodes.
     if has_limit && job.kind() == JobKind::Unnamed {
         return Some(format!("--job {}", name_of_stored(file)?));
     }
     Some(format!("--except {}", quoted(&file.to_string_lossy())))
+}
+
+/// Returns true if a node has failed, was undone or was left midway, and repairing it is up to the user.
+fn can_retry(progress: &Progress) -> bool {
+    let others =
+        progress.disabled_nodes().count() + progress.nodes_with(Remark::RefusedByDaemon).count();
+    progress.counts().failed > others || has(progress, State::Passed)
+}
+
+fn has_only_disabled_failures(progress: &Progress) -> bool {
+    let disabled = progress.disabled_nodes().count();
+    disabled > 0 && disabled == progress.counts().failed && !has(progress, State::Passed)
 }
 
 /// Returns true if a later run may get further without a person's help.
@@ -299,4 +352,17 @@ fn can_wait(progress: &Progress) -> bool {
         || progress.has_debts()
         || has_results_to_fetch(progress)
         || progress.count(State::is_waiting) > 0
+}
+
+/// Returns true if the job has started Puppet runs whose results a later run can fetch.
+pub(super) fn has_results_to_fetch(progress: &Progress) -> bool {
+    progress.followable(State::Running) + progress.followable(State::Silent) > 0
+}
+
+fn has_running_task(progress: &Progress) -> bool {
+    progress.counts().running > progress.followable(State::Running)
+}
+
+fn has(progress: &Progress, wanted: State) -> bool {
+    progress.count(|state| state == wanted) > 0
 }

@@ -9,6 +9,7 @@ use super::layout::Layout;
 use super::pretty::pretty;
 use super::style::Style;
 use crate::replies::aggregate::{Summary, summarise};
+use crate::replies::puppet_run::package_error_in;
 use crate::replies::results::{Results, RpcReply};
 use crate::request::ddl::{Action, Display};
 use crate::text::{clean, column};
@@ -59,7 +60,8 @@ pub fn replies(
         } else if reply.status.is_ok() {
             out.push_str(&outputs(reply, action, layout));
         } else {
-            let message = layout.indent(&reply.message, 4);
+            let package_error = package_error_in(&reply.message);
+            let message = layout.indent(package_error.as_ref().unwrap_or(&reply.message), 4);
             out.push_str(&format!("    {}\n\n", layout.style.yellow(&message)));
         }
     }

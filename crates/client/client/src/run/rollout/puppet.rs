@@ -100,8 +100,8 @@ impl FollowedWork for PuppetRun {
         table::columns(results, conditions)
     }
 
-    fn warnings(&self, results: &NodeResults<'_>, settings: &Settings) -> Vec<String> {
-        table::warnings(results, settings)
+    fn warnings(&self, results: &NodeResults<'_>, is_brief: bool) -> Vec<String> {
+        table::warnings(results, is_brief)
     }
 
     fn table_notes(&self, results: &NodeResults<'_>, settings: &Settings) -> Vec<String> {

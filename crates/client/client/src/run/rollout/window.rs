@@ -97,6 +97,12 @@ impl Window {
         window
     }
 
+    /// Notes the waiting nodes that have failed before. They count as failures until they have a new result, and
+    /// start even while failures keep the others back.
+    pub(crate) fn mark_retries(&mut self, names: &[Identity]) {
+        names.iter().for_each(|name| self.update(name, |node| node.is_retry = true));
+    }
+
     pub(crate) fn settings(&self) -> &Settings {
         &self.settings
     }
@@ -237,7 +243,8 @@ impl Window {
             return Vec::new();
         }
         let free = self.size().saturating_sub(self.tally.slots + self.resting_slots.len());
-        self.indexes.ready.iter().take(free).map(|(_, name)| name.clone()).collect()
+        let ready = self.indexes.ready.iter().map(|(_, name)| name);
+        ready.filter(|name| self.is_admitted(name)).take(free).cloned().collect()
     }
 
     /// Notes that the request was sent to these startable nodes.
@@ -355,8 +362,18 @@ impl Window {
     }
 
     fn is_stopped(&self) -> bool {
-        let is_exceeded = |stop: StopAt| stop.is_exceeded(self.tally.failures, self.tally.done);
-        self.is_closed || self.settings.stop_at.is_some_and(is_exceeded)
+        self.is_closed || (self.has_too_many_failures() && self.tally.waiting_retries == 0)
+    }
+
+    /// Returns true unless failures keep this node from starting.
+    fn is_admitted(&self, name: &Identity) -> bool {
+        !self.has_too_many_failures() || self.nodes.get(name).is_some_and(|node| node.is_retry)
+    }
+
+    fn has_too_many_failures(&self) -> bool {
+        let Tally { failures, open_retries, done, .. } = self.tally;
+        let is_exceeded = |stop: StopAt| stop.is_exceeded(failures + open_retries, done);
+        self.settings.stop_at.is_some_and(is_exceeded)
     }
 
     /// Adds a node at the end of the queue.
@@ -382,7 +399,10 @@ impl Window {
         let Some(node) = self.nodes.get_mut(name) else { return };
         self.tally.remove(node);
         self.indexes.remove(name, node);
+        let was_retry = node.is_retry;
         change(node);
+        // Some changes replace the whole node.
+        node.is_retry |= was_retry;
         self.tally.add(node);
         self.indexes.add(name, node);
     }

@@ -60,8 +60,8 @@ pub(crate) trait FollowedWork: Debug + Sync {
         Vec::new()
     }
 
-    /// Returns the warnings that follow the results.
-    fn warnings(&self, _results: &NodeResults<'_>, _settings: &Settings) -> Vec<String> {
+    /// Returns the warnings that follow the results. A brief one fits in two rows of a terminal.
+    fn warnings(&self, _results: &NodeResults<'_>, _is_brief: bool) -> Vec<String> {
         Vec::new()
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use antiphon_playbook::ActionRules;
 use antiphon_wire::{Agent, Filter, Identity};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::reversal::is_already_reversed;
@@ -84,14 +84,11 @@ impl<'a, 'c> Run<'a, 'c> {
     }
 
     /// Returns the batches, in order. A service request has one batch.
-    pub(super) fn batches(&self) -> Vec<Targets<'a>> {
-        match (self.call.nodes, self.call.batches) {
-            (None, _) => vec![Targets::Service],
-            (Some(nodes), None) => vec![Targets::Nodes(nodes)],
-            (Some(nodes), Some(batches)) => {
-                nodes.chunks(batches.size.max(1)).map(Targets::Nodes).collect()
-            }
-        }
+    pub(super) fn batches(&mut self) -> Vec<Targets<'a>> {
+        let Some(nodes) = self.call.nodes else { return vec![Targets::Service] };
+        let size = self.call.batches.map_or(nodes.len(), |batches| batches.size);
+        let batches = self.exchange.lend_client().0.job.batches(nodes, size);
+        batches.into_iter().map(Targets::Nodes).collect()
     }
 
     pub(super) async fn all(
@@ -102,7 +99,7 @@ impl<'a, 'c> Run<'a, 'c> {
         let mut needs_pause = false;
         let batches = self.batches();
         for (index, &batch) in batches.iter().enumerate() {
-            if self.exchange.has_too_many_failures() {
+            if self.exchange.has_too_many_failures(batch) {
                 batches.iter().skip(index).for_each(|unsent| self.withdraw(*unsent));
                 break;
             }
@@ -331,11 +328,14 @@ impl<'a, 'c> Run<'a, 'c> {
             let message = LastLines::of(&reply.sender, &reply.data).stored_with(&reason);
             NodeResult::new(State::Failed, message)
         } else if reply.status.is_ok() {
+            if let Some(status) = reply.data.get("status").and_then(Value::as_str) {
+                self.exchange.lend_client().0.job.note_lock(&reply.sender, status);
+            }
             State::Done.into()
         } else {
             result_of_refusal(
                 ActionRules::of(&self.results.agent, &self.results.action),
-                reply.reason(),
+                &reply.brief_reason(),
             )
         };
         self.exchange.note_reply(&reply.sender, result);

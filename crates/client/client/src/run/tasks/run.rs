@@ -88,11 +88,11 @@ pub(crate) async fn run_in_batches(
     let mut outcomes = asked.download(client, nodes, progress).await?;
     note_hindrances(client, run, &outcomes);
     let ready = without(nodes, &outcomes);
-    let size = batches.map_or(ready.len(), |batches| batches.size).max(1);
+    let size = batches.map_or(ready.len(), |batches| batches.size);
     let mut routes = RouteWatch::new(run.collective, AGENT, "run_no_wait");
     let mut needs_pause = false;
-    for (index, batch) in ready.chunks(size).enumerate() {
-        if client.job.is_task(run.id.request_id()) && client.job.excess_failures().is_some() {
+    for (index, batch) in client.job.batches(&ready, size).into_iter().enumerate() {
+        if client.job.is_task(run.id.request_id()) && client.job.must_not_start(batch) {
             outcomes.extend(not_asked(batch.to_vec(), STOPPED, progress));
             continue;
         }

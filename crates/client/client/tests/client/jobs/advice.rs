@@ -208,7 +208,8 @@ async fn follow_each_step(stop: Stop) {
             followed.push(step);
             assert!(followed.len() < 5, "{stop:?}: {followed:#?} do not help: {}", job.messages);
             let mut next = steps(&job.messages).into_iter();
-            let changes_job = |step: &String| step.contains("retry") || step.contains("dismiss");
+            let changes_job =
+                |step: &String| step.contains("jobs retry") || step.contains("jobs dismiss");
             step = next.find(changes_job).unwrap_or_default();
         }
         let nodes = job.site.nodes_of("x").await;

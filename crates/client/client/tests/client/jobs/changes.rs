@@ -1,12 +1,13 @@
 //! A change does not pass over a known node that is offline, even without `--job` and `--strict`.
 
-use antiphon_reach::Absence::{Disconnected, Silent, Stopped};
+use antiphon_reach::Absence::{Disconnected, Stopped};
 
 use super::{JOB, Site, Us, assert_ends, offered};
 use crate::support::{good, run_in};
 
 const MISSED: &str = "Missed in eu: db (stopped)\n";
-const RETIRE: &str = "retire it with: antiphon region forget eu --node NAME\n";
+const RETIRE: &str =
+    "an operator can retire it at a gateway: antiphon region forget eu --node NAME\n";
 const CHANGE: &str = "{name: disable, on: fleet, action: puppet.disable}";
 const QUESTION: &str = "{name: status, on: fleet, action: puppet.status}";
 
@@ -69,9 +70,6 @@ async fn questions_limits_and_accepted_nodes_keep_exit_code_0() {
         assert_eq!(site.run(&site.playbook(set, step), &[]).await.code(), 0, "{set} {step}");
     }
     assert_eq!(site.run(&site.playbook("{}", CHANGE), &[&list]).await.code(), 0);
-
-    site.lists.set(&["db"], Silent);
-    assert_eq!(site.run(JOB, &[]).await.code(), 0, "a connected node may not accept this caller");
 }
 
 #[tokio::test(start_paused = true)]
@@ -126,13 +124,13 @@ async fn playbook_may_read_all_nodes_and_change_only_some() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn terminal_gets_the_names_once_and_the_way_to_retire_a_node() {
+async fn terminal_gets_the_names_once() {
     let site = without_db().await;
     for (line, code) in [(JOB, 1), ("req puppet disable -C web", 0)] {
         let client = &mut site.client(&[]).await;
         let ended = run_in(client, &format!("{line} --np"), "", &site.terminal()).await;
         assert_ends(&ended, code, MISSED);
-        assert_ends(&ended, code, RETIRE);
+        assert_eq!(offered(&ended).is_some(), code == 1, "{ended:?}");
         assert!(!ended.out.contains(MISSED), "{ended:?}");
     }
 }

@@ -43,7 +43,7 @@ async fn failed_rollout_asks_no_further_node() {
 
     assert_ends(&site.run(&line, &[]).await, 2, HELD);
     assert_ends(&site.run(&line.replace("--job x", ""), &[&file]).await, 2, HELD);
-    assert_ends(&site.jobs("dismiss x d.far.us").await, 0, "still held");
+    assert_ends(&site.jobs("dismiss x d.far.us").await, 0, "The job is held");
     assert_ends(&site.run(&line, &[]).await, 2, "  b: roll / disable: disk full");
 
     assert_eq!(changes(NODES), [1, 1, 0, 0]);

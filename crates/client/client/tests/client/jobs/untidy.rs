@@ -33,7 +33,8 @@ async fn offline_node_that_may_not_match_is_dismissed_as_advised() {
             1,
             "even if some do match: antiphon jobs dismiss deploy --may-not-match\n",
         );
-        assert!(ended.err.contains("--dm puppetdb") && !ended.err.contains("Rerun this command"));
+        let (before, _) = ended.err.split_once("jobs dismiss").unwrap();
+        assert!(before.contains("Rerun this command") && ended.err.contains("--dm puppetdb"));
     }
     assert!(!first.err.contains(NOTHING_SENT) && rerun.err.contains(NOTHING_SENT), "{rerun:#?}");
     assert_ends(&site.follow_advice(&rerun, "To finish").await, 0, "is finished: 4 done");

@@ -41,7 +41,7 @@ async fn job_with_a_list_has_no_note() {
         let ended = site.run(&line, &[]).await;
 
         assert_ends(&ended, 0, "was finished");
-        assert!(!ended.err.contains("note: "), "{ended:#?}");
+        assert!(!ended.err.contains("gateway"), "{ended:#?}");
     }
 }
 

@@ -17,17 +17,15 @@ pub(super) struct Unselected {
     first_job: JobName,
     /// True for a playbook, which has no `--nodes`.
     is_playbook: bool,
-    /// The command's arguments with `--nodes -` in place of `--from-job`, if such a line can be printed.
-    arguments: Option<Vec<String>>,
+    /// The command's settings, unless its line has secrets.
+    settings: Option<JobSettings>,
 }
 
 impl Unselected {
     pub(super) fn new(first_job: &JobName, work: &Work, settings: &JobSettings) -> Self {
-        let reads_input = settings.options().except.iter().any(|path| path.as_os_str() == "-");
-        let arguments =
-            with_piped_list(&settings.arguments).filter(|_| !work.has_secrets && !reads_input);
+        let settings = if work.has_secrets { None } else { Some(settings.clone()) };
         let is_playbook = work.action.starts_with("playbook ");
-        Self { nodes: Vec::new(), first_job: first_job.clone(), is_playbook, arguments }
+        Self { nodes: Vec::new(), first_job: first_job.clone(), is_playbook, settings }
     }
 
     /// Returns the warning for the nodes that the second job neither has asked nor leaves out.
@@ -48,10 +46,9 @@ impl Unselected {
             ));
             return lines;
         }
-        // With its file, the second job notes these nodes, and so never asks one of them twice.
-        let file = second.path().filter(|_| second.is_named_by_job_option());
         let named: Vec<_> = nodes.into_iter().take(NAMED).collect();
-        match (self.command(&named, file), file) {
+        let command = self.settings.as_ref().and_then(|it| command_for_list(&named, second, it));
+        match (command, file_of(second)) {
             (Some(command), _) => lines.extend([
                 "  Check them. To run this action on them too, and on no other node:".to_owned(),
                 format!("  {command}"),
@@ -66,22 +63,32 @@ impl Unselected {
         }
         lines
     }
+}
 
-    /// Returns the command that runs the action on these nodes. `file` is that of the job of `--job`.
-    fn command(&self, nodes: &[&str], file: Option<&Path>) -> Option<String> {
-        let arguments = self.arguments.as_ref()?;
-        // Nodes choose their own names, which must not reach a shell.
-        if !nodes.iter().all(|node| is_plain_name(node)) {
-            return None;
-        }
-        let line = if let Some(file) = file {
-            with_file(arguments, file)?
-        } else {
-            let words: Vec<_> = arguments.iter().map(|word| quoted(word)).collect();
-            format!("antiphon {}", words.join(" "))
-        };
-        Some(format!(r"printf '%s\n' {} | {line}", nodes.join(" ")))
+/// Returns the command line with these nodes in the place of `--from-job`, if such a line can be printed.
+pub(in crate::cli) fn command_for_list(
+    nodes: &[&str],
+    second: &Job,
+    settings: &JobSettings,
+) -> Option<String> {
+    let reads_input = settings.options().except.iter().any(|path| path.as_os_str() == "-");
+    // Nodes choose their own names, which must not reach a shell.
+    if reads_input || !nodes.iter().all(|node| is_plain_name(node)) {
+        return None;
     }
+    let arguments = with_piped_list(&settings.arguments)?;
+    let line = if let Some(file) = file_of(second) {
+        with_file(&arguments, file)?
+    } else {
+        let words: Vec<_> = arguments.iter().map(|word| quoted(word)).collect();
+        format!("antiphon {}", words.join(" "))
+    };
+    Some(format!(r"printf '%s\n' {} | {line}", nodes.join(" ")))
+}
+
+/// Returns the file of the job of `--job`. With it, that job notes the nodes, and so never asks one of them twice.
+fn file_of(second: &Job) -> Option<&Path> {
+    if second.is_named_by_job_option() { second.path() } else { None }
 }
 
 /// Replaces `--from-job` and its value by `--nodes -`. Returns `None` if the arguments lack that option.

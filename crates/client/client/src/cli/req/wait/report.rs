@@ -68,7 +68,8 @@ impl ReqArgs {
         for note in notes {
             session.console.print(&format!("{note}\n"))?;
         }
-        for warning in settings.work.warnings(&results, settings) {
+        let is_brief = is_at_terminal && !session.client.job.is_named_by_job_option();
+        for warning in settings.work.warnings(&results, is_brief) {
             session.console.warn(&warning);
         }
         // At a terminal, the closing lines name the missed nodes.

@@ -9,6 +9,7 @@ use super::followed_action::absent_answer;
 use super::{DriveError, Driver, Watcher};
 use crate::connection::client::{Client, Exchange, ExchangeError, Next, Targets};
 use crate::gateways::Dispatcher;
+use crate::replies::puppet_run::package_error_in;
 use crate::replies::results::RpcReply;
 use crate::request::{Ask, new_request_id};
 use crate::run::playbook::collective::by_collective;
@@ -138,6 +139,7 @@ impl Driver {
                 return Ok(true);
             }
         };
+        let message = package_error_in(&message).unwrap_or(message);
         let mut answer =
             Answer { status: status.0, message, data: Value::Object(data), ..Answer::default() };
         // Otherwise an undo or a thaw would fail for ever where a person has enabled Puppet.

@@ -131,9 +131,7 @@ impl Driver {
         let end = rollout.close(client).await;
         let results: Vec<_> = end.window.results().collect();
         let notes = followed.work.table_notes(&results, end.window.settings());
-        for warning in
-            notes.into_iter().chain(followed.work.warnings(&results, end.window.settings()))
-        {
+        for warning in notes.into_iter().chain(followed.work.warnings(&results, false)) {
             self.warn(&format!("{}: {warning}", asked.step), watcher);
         }
         // The run is interrupted, so that `resume` can still fetch the missing results.

@@ -87,7 +87,7 @@ fn error_examples(results: &NodeResults<'_>) -> Vec<String> {
 }
 
 /// Returns the warnings that follow the results.
-pub(super) fn warnings(results: &NodeResults<'_>, _settings: &Settings) -> Vec<String> {
+pub(super) fn warnings(results: &NodeResults<'_>, is_brief: bool) -> Vec<String> {
     let unconfirmed =
         results.iter().filter(|(_, result)| result.kind.is_done() && result.is_unconfirmed());
     let nodes: Vec<_> = unconfirmed
@@ -95,5 +95,5 @@ pub(super) fn warnings(results: &NodeResults<'_>, _settings: &Settings) -> Vec<S
             (node.as_str(), result.outputs.get(LOG_ERROR).and_then(Value::as_str))
         })
         .collect();
-    Vec::from_iter(missing_logs_warning(&nodes))
+    Vec::from_iter(missing_logs_warning(&nodes, is_brief))
 }

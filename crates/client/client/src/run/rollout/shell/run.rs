@@ -49,7 +49,7 @@ impl FollowedWork for ShellRun {
         &[ResultKind::Succeeded]
     }
 
-    fn warnings(&self, results: &NodeResults<'_>, _: &Settings) -> Vec<String> {
+    fn warnings(&self, results: &NodeResults<'_>, _is_brief: bool) -> Vec<String> {
         let has_timed_out = |result: &WorkResult| {
             result.is_unanswered || result.outputs.get("success").is_some_and(|it| *it == false)
         };

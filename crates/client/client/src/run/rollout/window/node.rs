@@ -23,6 +23,8 @@ pub(super) struct Node {
     pub(super) is_overdue: bool,
     /// True if the command waits for its state, because an earlier command has started it, or it was overdue.
     pub(super) is_unchecked: bool,
+    /// True if it has failed in an earlier command.
+    pub(super) is_retry: bool,
     /// True if it has not replied to its latest ping that has timed out, nor to any since.
     pub(super) has_ignored_ping: bool,
     /// The time of its latest reply about the work.
@@ -70,6 +72,10 @@ pub(crate) struct Tally {
     pub(crate) missed: usize,
     /// The nodes that count towards `--stop-at`.
     pub(super) failures: usize,
+    /// The retried nodes that have no new result.
+    pub(super) open_retries: usize,
+    /// Those among them that have not started.
+    pub(super) waiting_retries: usize,
     /// The nodes that hold a slot.
     pub(super) slots: usize,
     /// Those among them that are in [`Phase::Untraceable`].
@@ -108,6 +114,7 @@ impl Node {
             holds_slot: false,
             is_overdue: false,
             is_unchecked: false,
+            is_retry: false,
             has_ignored_ping: false,
             last_reply: None,
             awaited_until: None,
@@ -170,6 +177,11 @@ impl Tally {
             (&mut self.failed, kind.is_some_and(|kind| !kind.is_done() && !kind.is_open())),
             (&mut self.unknown, kind.is_some_and(ResultKind::is_open) && !is_running),
             (&mut self.failures, kind.is_some_and(ResultKind::counts_towards_stop)),
+            (
+                &mut self.open_retries,
+                node.is_retry && kind.is_none_or(|it| it == ResultKind::Running),
+            ),
+            (&mut self.waiting_retries, node.is_retry && node.is_waiting()),
             (&mut self.missed, matches!(node.phase, Phase::Missed)),
             (&mut self.slots, node.holds_slot),
             (&mut self.untraceable, node.holds_slot && matches!(node.phase, Phase::Untraceable)),

@@ -44,7 +44,10 @@ impl Window {
             return Vec::new();
         }
         let wanted = free.saturating_add(self.tally.late).saturating_sub(self.tally.pinged);
-        let queue = self.indexes.queue.iter().map(|(_, name)| name).filter(|name| admit(name));
+        let queue = self.indexes.queue.iter().map(|(_, name)| name);
+        // Without batches, all nodes are pinged before the first starts.
+        let queue = queue.filter(|name| self.settings.batches.is_none() || self.is_admitted(name));
+        let queue = queue.filter(|name| admit(name));
         let names: Vec<_> = queue.take(wanted).cloned().collect();
         for name in &names {
             self.update(name, |node| {
