@@ -27,8 +27,8 @@ pub(crate) const BROADCAST: &str = "mcollective.broadcast.agent.discovery";
 /// The most commands for a task, besides one for each new gateway.
 const COMMANDS_MAX: usize = 4;
 /// The pages that have the operator's commands.
-const PAGES: [&str; 5] =
-    ["regions.md", "signed-list.md", "certificates.md", "security.md", "maintain.md"];
+const PAGES: [&str; 6] =
+    ["regions.md", "signed-list.md", "reference/signed-list.md", "certificates.md", "security.md", "maintain.md"];
 /// The machines that have a certificate.
 const HOSTS: [&str; 8] = ["eu-1", "eu-2", "us-1", "us-2", "us-3", "us-4", "ap-1", "ap-2"];
 
@@ -75,7 +75,7 @@ impl Operator {
     pub(crate) async fn with_two_regions() -> Self {
         let mut operator = Self::without_gateways().await;
         operator.follow("list").await;
-        let section = blocks("regions.md", &["add-region"]).replace("\\\n", " ");
+        let section = blocks("reference/signed-list.md", &["add-region"]).replace("\\\n", " ");
         let install = section.lines().find(|line| line.contains("config new")).unwrap();
         for host in ["eu-1", "eu-2", "us-1", "us-2"] {
             let region = &host[..2];
