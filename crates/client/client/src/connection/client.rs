@@ -116,11 +116,6 @@ impl Client {
         self.allow_missing_regions.extend_from_slice(regions);
     }
 
-    /// Lets commands fail unless they can show that they have missed no known node.
-    pub fn require_known_nodes(&mut self) {
-        self.is_strict = true;
-    }
-
     /// Returns true if it is a fault that no gateway replies.
     pub(crate) fn expects_gateways(&self) -> bool {
         match self.ask_gateways {

@@ -21,9 +21,7 @@ impl Labels {
         &'a self,
         nodes: impl Iterator<Item = &'a Identity>,
     ) -> BTreeMap<Option<&'a str>, Vec<&'a Identity>> {
-        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        nodes.for_each(|node| groups.entry(self.of(node)).or_default().push(node));
-        groups
+        by_value(nodes.map(|node| (node, self.of(node))))
     }
 
     /// Gives the text of a label to those of its nodes that `is_known` accepts.
@@ -45,4 +43,13 @@ impl Labels {
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Identity, &str)> {
         self.0.iter().map(|(node, text)| (node, &**text))
     }
+}
+
+/// Groups nodes by the value that each has.
+pub(super) fn by_value<N, V: Ord>(nodes: impl Iterator<Item = (N, V)>) -> BTreeMap<V, Vec<N>> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for (node, value) in nodes {
+        groups.entry(value).or_default().push(node);
+    }
+    groups
 }

@@ -9,6 +9,7 @@ use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::inheritance::Origin;
+use super::labels::by_value;
 use super::remark::Remark;
 use super::scope::Gap;
 use super::starts::Start;
@@ -160,11 +161,7 @@ impl Record {
 
     /// Returns one record for each state that these nodes have.
     pub(super) fn for_all(nodes: impl Iterator<Item = (Identity, State)>) -> Vec<Self> {
-        let mut by_state: BTreeMap<State, Vec<Identity>> = BTreeMap::new();
-        for (node, state) in nodes {
-            by_state.entry(state).or_default().push(node);
-        }
-        by_state.into_iter().map(|(state, nodes)| Self::of(state, nodes)).collect()
+        by_value(nodes).into_iter().map(|(state, nodes)| Self::of(state, nodes)).collect()
     }
 
     /// Returns the nodes of this record with their state, if it gives them one.
@@ -219,10 +216,7 @@ impl Label {
     pub(super) fn for_all<'a>(
         nodes: impl Iterator<Item = (&'a Identity, &'a str)>,
     ) -> impl Iterator<Item = Self> {
-        let mut by_text: BTreeMap<&str, Vec<Identity>> = BTreeMap::new();
-        for (node, text) in nodes {
-            by_text.entry(text).or_default().push(node.clone());
-        }
+        let by_text = by_value(nodes.map(|(node, text)| (node.clone(), text)));
         by_text.into_iter().map(|(text, nodes)| Self { text: text.to_owned(), nodes: Names(nodes) })
     }
 }

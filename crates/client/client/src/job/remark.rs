@@ -9,6 +9,7 @@ use antiphon_playbook::{ActionRules, PUPPET_DISABLED};
 use antiphon_wire::Identity;
 use serde::{Deserialize, Serialize};
 
+use super::labels::by_value;
 use super::record::{Names, Record};
 use super::{Job, Progress};
 
@@ -65,10 +66,7 @@ impl Remark {
 
 /// Returns one record for each remark that these nodes have.
 pub(super) fn records(remarks: &BTreeMap<Identity, Remark>) -> impl Iterator<Item = Record> {
-    let mut by_remark = BTreeMap::<_, Vec<_>>::new();
-    for (node, remark) in remarks {
-        by_remark.entry(*remark).or_default().push(node.clone());
-    }
+    let by_remark = by_value(remarks.iter().map(|(node, remark)| (node.clone(), *remark)));
     by_remark.into_iter().map(|(remark, nodes)| Record::Remarked { remark, nodes: Names(nodes) })
 }
 

@@ -17,6 +17,7 @@ use std::time::Duration;
 use antiphon_wire::{Identity, RequestId};
 use serde::{Deserialize, Serialize};
 
+use super::labels::by_value;
 use super::record::{Names, Record};
 use super::{Acting, Job, JobError, NodeResult, Progress, State, millis};
 
@@ -73,11 +74,7 @@ impl Start {
 
 /// Returns one record for each start that these nodes have.
 pub(super) fn records(starts: &BTreeMap<Identity, Start>) -> impl Iterator<Item = Record> {
-    let mut by_start = BTreeMap::<_, Vec<_>>::new();
-    for (node, start) in starts {
-        by_start.entry(start).or_default().push(node.clone());
-    }
-    by_start
+    by_value(starts.iter().map(|(node, start)| (node.clone(), start)))
         .into_iter()
         .map(|(start, nodes)| Record::Started { start: start.clone(), nodes: Names(nodes) })
 }

@@ -93,7 +93,7 @@ pub(crate) async fn run_in_batches(
     let mut needs_pause = false;
     for (index, batch) in client.job.batches(&ready, size).into_iter().enumerate() {
         if client.job.is_task(run.id.request_id()) && client.job.must_not_start(batch) {
-            outcomes.extend(not_asked(batch.to_vec(), STOPPED, progress));
+            outcomes.extend(report(batch.to_vec(), |it| Outcome::not_asked(it, STOPPED), progress));
             continue;
         }
         if std::mem::take(&mut needs_pause) {
@@ -286,7 +286,7 @@ impl Asked<'_> {
         let mut unconfirmed = BTreeSet::new();
         for (features, nodes) in self.by_features(client, nodes, progress).await? {
             if client.stop.is_cancelled() {
-                refused.extend(not_asked(nodes, INTERRUPTED, progress));
+                refused.extend(report(nodes, |it| Outcome::not_asked(it, INTERRUPTED), progress));
                 continue;
             }
             let data = match run.start(features) {
@@ -330,22 +330,16 @@ pub(super) fn not_run(
     reason: &str,
     progress: &mut dyn FnMut(Event<'_>),
 ) -> Vec<Outcome> {
-    let outcomes: Vec<_> = nodes
-        .into_iter()
-        .map(|node| Outcome::bare(node, State::NotRun, reason.to_owned()))
-        .collect();
-    outcomes.iter().for_each(|outcome| progress(Event::Ended(outcome)));
-    outcomes
+    report(nodes, |node| Outcome::bare(node, State::NotRun, reason.to_owned()), progress)
 }
 
-/// Reports and returns the outcomes of nodes whose turn has not come before the command ended.
-fn not_asked(
+/// Reports and returns the outcome of each node.
+fn report(
     nodes: Vec<Identity>,
-    reason: &str,
+    outcome: impl Fn(Identity) -> Outcome,
     progress: &mut dyn FnMut(Event<'_>),
 ) -> Vec<Outcome> {
-    let outcomes = nodes.into_iter().map(|node| Outcome::not_asked(node, reason));
-    outcomes.inspect(|outcome| progress(Event::Ended(outcome))).collect()
+    nodes.into_iter().map(outcome).inspect(|outcome| progress(Event::Ended(outcome))).collect()
 }
 
 /// Returns the nodes that have no outcome yet.

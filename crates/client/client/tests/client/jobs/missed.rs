@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{JOB, Site, Us, assert_ends, offered};
 use crate::nodes::among;
-use crate::support::{config, good, run, run_in, run_with};
+use crate::support::{Command, config, good, run, run_in, run_with};
 
 const SEARCHES: [&str; 5] = ["ping", "find", "find -o bolt", "facts os", JOB];
 
@@ -74,7 +74,8 @@ async fn strict_needs_every_region_and_its_list() {
     }
 
     let (mut without_gateways, _) = among(&[("a", good)]).await;
-    without_gateways.require_known_nodes();
+    without_gateways
+        .use_options(&Environment::default().with_options(Command::of("find --strict").options()));
     assert_ends(
         &run(&mut without_gateways, "find").await,
         1,
@@ -87,8 +88,8 @@ async fn strict_works_where_a_filter_is_required() {
     let (site, _) = Site::listed(&["a", "plain.far.us"]).await;
     let mut profile = Profile::from(config());
     profile.require_filter = true;
-    let mut client = site.client_with(profile, &site.environment(&[])).await;
-    client.require_known_nodes();
+    let strict = site.environment(&[]).with_options(Command::of("find --strict").options());
+    let mut client = site.client_with(profile, &strict).await;
 
     assert_ends(&run(&mut client, "req puppet disable -C web").await, 0, "");
     assert_eq!(run(&mut client, "req puppet disable").await.code(), 64);

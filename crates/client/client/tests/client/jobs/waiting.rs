@@ -226,8 +226,7 @@ async fn run_without_a_log_is_marked_and_is_unknown_with_strict() {
     assert_eq!(lenient.err.matches("returned no log").count(), 1);
 
     let mut client = site.client(&[]).await;
-    client.require_known_nodes();
-    let line = format!("{RUN} --batch 1 --stop-at 0");
+    let line = format!("{RUN} --batch 1 --stop-at 0 --strict");
     let strict = run_in(&mut client, &line, site.environment(&[])).await;
     assert_eq!((strict.code(), runs(NODES)), (2, [2, 1, 1, 1]), "{strict:?}");
 }
