@@ -35,14 +35,12 @@ pub(crate) struct Dispatcher<'a> {
     /// `None` if the request is sent to a region even while there is no route to it.
     routes: Option<RouteWatch<'a>>,
     rate: RateWatch,
-    /// Limit: the nodes of the request, as for the next three lists.
+    /// Limit: the nodes of the request, as for the next two lists.
     waiting: Vec<Identity>,
     /// The nodes that will not get the request, because their region is lost, or a limit has no room.
     withheld: Vec<Identity>,
     /// The nodes of the latest group that a limit may have refused.
     unconfirmed: Vec<Identity>,
-    /// The nodes of earlier groups whose region no reply has shown yet.
-    unlocated: Vec<Identity>,
     /// The time at which the latest group was chosen.
     chosen_at: Option<Instant>,
     /// True if that group has left nodes waiting.
@@ -83,7 +81,6 @@ impl<'a> Dispatcher<'a> {
             waiting: Vec::new(),
             withheld: Vec::new(),
             unconfirmed: Vec::new(),
-            unlocated: Vec::new(),
             chosen_at: None,
             is_cut_short: false,
         }
@@ -114,7 +111,6 @@ impl<'a> Dispatcher<'a> {
         if let Some(routes) = &mut self.routes
             && self.chosen_at.is_some()
         {
-            routes.note_replies(&mut self.unlocated, client);
             self.withheld
                 .extend(routes.take_unroutable(&mut self.waiting, client, deferred).await?);
         }
@@ -122,6 +118,7 @@ impl<'a> Dispatcher<'a> {
         if self.pacing != Pacing::None && passes_gateway {
             let request = (self.intent.clone(), self.collective);
             self.rate.refresh(request, self.waiting.len(), client, deferred).await?;
+            self.routes.iter_mut().for_each(|routes| routes.note_open(self.rate.open_regions()));
         }
         if client.stop.is_cancelled() {
             self.waiting.clear();
@@ -132,9 +129,6 @@ impl<'a> Dispatcher<'a> {
         }
         let limited = group.iter().filter(|node| self.rate.is_limited(node, client));
         self.unconfirmed = limited.cloned().collect();
-        if self.has_waiting_nodes() {
-            self.unlocated.extend_from_slice(&group);
-        }
         self.chosen_at = Some(Instant::now());
         self.is_cut_short = self.has_waiting_nodes();
         Ok(group)

@@ -41,8 +41,9 @@ pub(crate) struct RateWatch {
     ignores_unannounced: bool,
     /// The regions behind a limit. Limit: those that gateways report.
     rooms: BTreeMap<String, Room>,
-    /// The least room among the regions with a route. It applies to nodes that have never replied, and so may be
-    /// in any of them.
+    /// The other regions to which there is a route.
+    open_regions: BTreeSet<String>,
+    /// The least room among these. It applies to nodes that have never replied, and so may be in any of them.
     room_anywhere: Option<usize>,
     /// The messages that were let through since the gateways were asked.
     spent: usize,
@@ -98,11 +99,15 @@ impl RateWatch {
         for messages in self.rooms.values_mut().filter_map(|room| room.messages.as_mut()) {
             *messages = messages.div_ceil(copies);
         }
-        let open_regions = &routes.open_regions() - &routes.local_regions();
-        let open_rooms = open_regions.iter().filter_map(|region| self.rooms.get(region));
+        self.open_regions = &routes.open_regions() - &routes.local_regions();
+        let open_rooms = self.open_regions.iter().filter_map(|region| self.rooms.get(region));
         self.room_anywhere = open_rooms.map(messages_in).min();
         self.spent = 0;
         Ok(())
+    }
+
+    pub(super) fn open_regions(&self) -> &BTreeSet<String> {
+        &self.open_regions
     }
 
     pub(crate) fn has_asked(&self) -> bool {

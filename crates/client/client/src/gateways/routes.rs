@@ -6,7 +6,8 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use antiphon_wire::reach::Intent;
+use antiphon_reach::Judgement;
+use antiphon_wire::reach::{Intent, Unasked};
 use antiphon_wire::{Collective, Identity};
 use tokio::time::{Instant, sleep};
 
@@ -32,8 +33,8 @@ pub(crate) struct RouteWatch<'a> {
     lost: BTreeSet<String>,
     /// The regions among these that the user does not know of yet.
     unreported: Vec<String>,
-    /// The regions from which earlier groups have replied. Nodes that have never replied are likely to be there too.
-    replying: BTreeSet<String>,
+    /// The regions that had a route when the action began. A node that has never replied may be in any of them.
+    seen_open: BTreeSet<String>,
 }
 
 impl<'a> RouteWatch<'a> {
@@ -44,20 +45,13 @@ impl<'a> RouteWatch<'a> {
             action,
             lost: BTreeSet::new(),
             unreported: Vec::new(),
-            replying: BTreeSet::new(),
+            seen_open: BTreeSet::new(),
         }
     }
 
-    /// Notes the regions of the nodes that have replied, and removes these from `asked`.
-    pub(super) fn note_replies(&mut self, asked: &mut Vec<Identity>, client: &Client) {
-        asked.retain(|node| match client.regions.origin_of(node.as_str()) {
-            ReplyOrigin::Own => false,
-            ReplyOrigin::Other(region) => {
-                self.replying.insert(region);
-                false
-            }
-            ReplyOrigin::Unknown => true,
-        });
+    /// Notes regions to which there was a route when the action began.
+    pub(super) fn note_open(&mut self, regions: &BTreeSet<String>) {
+        self.seen_open.extend(regions.iter().cloned());
     }
 
     /// Removes the nodes to whose regions there is no route, and returns them. Adds late replies to `deferred`.
@@ -72,7 +66,7 @@ impl<'a> RouteWatch<'a> {
         let mut regions: BTreeSet<String> = known.into_iter().map(str::to_owned).collect();
         if nodes.iter().any(|node| client.regions.origin_of(node.as_str()) == ReplyOrigin::Unknown)
         {
-            regions.extend(self.replying.iter().cloned());
+            regions.extend(self.seen_open.iter().cloned());
         }
         let end = Instant::now() + RETURN_WAIT;
         let mut lost = self.without_route(&regions, client, deferred).await?;
@@ -91,7 +85,7 @@ impl<'a> RouteWatch<'a> {
         match client.regions.origin_of(node.as_str()) {
             ReplyOrigin::Own => false,
             ReplyOrigin::Other(region) => self.lost.contains(&region),
-            ReplyOrigin::Unknown => !self.lost.is_disjoint(&self.replying),
+            ReplyOrigin::Unknown => !self.lost.is_disjoint(&self.seen_open),
         }
     }
 
@@ -118,8 +112,14 @@ impl<'a> RouteWatch<'a> {
             action: Some(self.action.to_owned()),
         };
         let mut defer = |event| defer(event, deferred);
+        // A region whose gateways have stopped cleanly is no obstacle, and is soon not reported at all.
+        let may_lack_region = |routes: &Judgement| {
+            routes.has_obstacle()
+                || routes.unasked_regions().values().any(|reason| *reason == Unasked::Stopped)
+                || !self.lost.is_empty()
+        };
         Ok(match about_routes(client, intent, self.collective, &mut defer).await? {
-            Finding::Judged(routes) if routes.has_obstacle() => regions - &routes.open_regions(),
+            Finding::Judged(routes) if may_lack_region(&routes) => regions - &routes.open_regions(),
             // The gateways of the client's own region have answered before, and are gone.
             Finding::Unanswered(Silence::NoSubscriber) if client.gateway_region.is_some() => {
                 regions.clone()

@@ -4,6 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use antiphon_client::config::Profile;
+use antiphon_wire::reach::Unasked;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -174,4 +175,20 @@ async fn refused_exception_can_be_removed_from_its_list() {
         "remove the entry",
     );
     assert_ends(&site.run(&line, &[]).await, 0, "2 done");
+}
+
+#[tokio::test(start_paused = true)]
+async fn batch_is_not_sent_to_a_region_whose_gateways_have_stopped() {
+    let nodes = [("a.far.us", good as _), ("b.far.us", good as _)];
+    let (site, us) = Site::with_us(Us::Disconnected(0), &nodes).await;
+    let stop = async {
+        sleep(Duration::from_secs(5)).await;
+        us.set(Us::Unasked(Unasked::Stopped));
+    };
+    let line = format!("{JOB} --batch 1 --batch-sleep 10");
+
+    let (ended, ()) = tokio::join!(site.run(&line, &[]), stop);
+
+    assert_ends(&ended, 2, "there is no route to region us");
+    assert_eq!(site.acted(), ["a.far.us"]);
 }
