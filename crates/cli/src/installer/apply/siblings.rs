@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use antiphon_admin::{DialCause, Report, ReportQuery};
+use antiphon_core::GatewayId;
 use antiphon_gateway::config::Config;
 use tokio::time::sleep;
 
@@ -39,7 +40,7 @@ pub(super) async fn ask(
     let start = Instant::now();
     loop {
         let own = gateway.report().await?;
-        let mut reports = Vec::new();
+        let mut reports: Vec<Report> = Vec::new();
         let mut is_awaited = false;
         for sibling in siblings(&own) {
             match gateway.ask(&sibling, &ReportQuery, ANSWER_TIMEOUT).await? {
@@ -48,6 +49,9 @@ pub(super) async fn ask(
             }
         }
         is_awaited |= reports.len() < accepting;
+        // A sibling whose address is unknown, or cannot be dialled, still sends its beacons through the broker.
+        let has_answered = |id: &GatewayId| reports.iter().any(|it| it.core.gateway == *id);
+        is_awaited |= !own.core.siblings.iter().all(has_answered);
         if !is_awaited || start.elapsed() >= FIND_TIMEOUT {
             return Ok(SiblingReports { reports, has_silent: is_awaited || is_rejected });
         }

@@ -9,7 +9,7 @@ use toml_edit::value;
 use super::{Plan, parse_generated};
 use crate::{
     Failure,
-    identity::holder::{LINK_PORT, check_dialable},
+    identity::holder::check_dialable,
     installer::{
         Args,
         args::address,
@@ -52,7 +52,7 @@ impl Plan<'_> {
         self.sources = None;
         self.follow_copies();
         if let Some(join) = &answers.join {
-            self.find_siblings(&join.list, &answers.region, LINK_PORT);
+            self.find_siblings(&join.list, &answers.region, answers.advertise.port());
         }
         Ok(())
     }
