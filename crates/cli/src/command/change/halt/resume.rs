@@ -78,7 +78,9 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
         message(format_args!("  {}", way_to_lift(halt, core)));
     }
     let ours = known.as_ref().map(|known| &known.region).or(core.map(|core| &core.region));
-    let is_blocked = remaining.iter().any(|halt| Some(&halt.region) != ours);
+    // The name of the region may be misspelt.
+    let has_lifted_nothing = args.issued_by.is_some() && subjects.is_empty();
+    let is_blocked = remaining.iter().any(|halt| has_lifted_nothing || Some(&halt.region) != ours);
     Ok(if exit == Exit::Good && is_blocked && !args.own { Exit::Warning } else { exit })
 }
 
