@@ -39,7 +39,8 @@ impl FromStr for Moment {
 /// Parses a date, which a time of day and then an offset may follow. Without an offset, it is in UTC.
 fn parse_date(text: &str) -> Option<Duration> {
     // Logs and `date` put a blank before the zone.
-    let text = text.replace(" UTC", "Z").replace(" Z", "Z").replace(" +", "+").replace(" -", "-");
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = text.replace("UTC", "Z").replace(" Z", "Z").replace(" +", "+").replace(" -", "-");
     let pieces = Pieces::parse(&text).ok()?;
     let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC);
     // The library also accepts the name of a zone, and offsets that no place has.
@@ -47,7 +48,10 @@ fn parse_date(text: &str) -> Option<Duration> {
         return None;
     }
     let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
-    let at = offset.to_timestamp(local).ok()?;
+    // A script may pass the last day of the year 9999 as an open end.
+    let Ok(at) = offset.to_timestamp(local) else {
+        return Some(Duration::from_secs(u32::MAX.into()));
+    };
     Some(at.as_duration().try_into().unwrap_or_default())
 }
 
@@ -71,12 +75,14 @@ mod tests {
             "2026-12-21t21:00-03",
             "2026-12-22T00:00z",
             "2026-12-22 00:00:00 UTC",
+            "2026-12-22T00:00:00UTC ",
         ] {
             assert_eq!(read(text), Ok(1_797_897_600), "{text}");
         }
         for zone in ["+", "+1", "+25:00", "+01:60", " CET", "+01:00x", "é"] {
             assert!(read(&format!("2026-12-22T00:00:00{zone}")).is_err(), "{zone}");
         }
+        assert!(read("9999-12-31").unwrap() > now.as_secs());
         assert!(read("yesterday").is_err() && read("2026-13-01").is_err());
     }
 }
