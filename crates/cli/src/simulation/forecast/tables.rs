@@ -106,7 +106,7 @@ fn row(missed: &MissedRegion<'_>, forecast: &Forecast<'_>) -> Vec<Cell> {
         from += ", before the fault";
     }
     let after_repair = match missed.after_repair() {
-        Some(after) => range(after, "beyond the end"),
+        Some(after) => range(after, "unknown: the run ends too soon"),
         None if missed.until.max == NO_END => "not repaired".to_owned(),
         None => "ends without it".to_owned(),
     };
