@@ -225,9 +225,6 @@ impl Answers {
             let known = reasons.entry(region.clone()).or_insert(*reason);
             *known = (*known).max(*reason);
         }
-        if reasons.is_empty() {
-            reasons.extend(ranked.iter().flat_map(|it| unasked_by_0_6(&it.answer)));
-        }
         reasons.retain(|region, _| ranked.iter().all(|it| !it.answer.regions.contains_key(region)));
         reasons
     }
@@ -359,14 +356,4 @@ impl Answers {
     fn is_current(&self, received: &Received) -> bool {
         self.as_of().is_some_and(|newest| newest <= received.asked + LAG_MAX)
     }
-}
-
-/// Returns the other regions in the answer of a gateway that gives no reasons. The client's own region
-/// hears it without a gateway.
-fn unasked_by_0_6(answer: &ReachAnswer) -> impl Iterator<Item = (String, Unasked)> {
-    let others = answer.other_regions.iter().filter(|name| answer.region.as_ref() != Some(name));
-    others.map(|region| {
-        let is_excluded = answer.excluded_regions.contains(region);
-        (region.clone(), if is_excluded { Unasked::ExportRule } else { Unasked::Unknown })
-    })
 }
