@@ -27,8 +27,14 @@ pub(crate) const BROADCAST: &str = "mcollective.broadcast.agent.discovery";
 /// The most commands for a task, besides one for each new gateway.
 const COMMANDS_MAX: usize = 4;
 /// The pages that have the operator's commands.
-const PAGES: [&str; 6] =
-    ["regions.md", "signed-list.md", "reference/signed-list.md", "certificates.md", "security.md", "maintain.md"];
+const PAGES: [&str; 6] = [
+    "regions.md",
+    "signed-list.md",
+    "reference/signed-list.md",
+    "certificates.md",
+    "security.md",
+    "maintain.md",
+];
 /// The machines that have a certificate.
 const HOSTS: [&str; 8] = ["eu-1", "eu-2", "us-1", "us-2", "us-3", "us-4", "ap-1", "ap-2"];
 

@@ -181,9 +181,14 @@ fn loops_keep_their_input() {
 }
 
 #[test]
-fn silent_pipe_gets_a_note_only_without_a_filter() {
-    for (filter, has_note) in [("", true), ("-C web", false)] {
-        let output = output_of(&format!("sh choria tool | act {filter}"));
+fn silent_command_stops_only_a_change_without_a_filter() {
+    assert_stops("sh choria tool | act", "add --nodes -");
+    // This shell has another standard output while it waits.
+    assert_stops("sh -c 'sh choria tool > list; cat list' | act", "add --nodes -");
+    for (command, has_note) in
+        [("{ \"$A\" req puppet status; true; }", true), ("act -C web", false)]
+    {
+        let output = output_of(&format!("sh choria tool | {command}"));
         assert!(output.contains(CONNECTS) && output.contains(NOTE) == has_note, "{output}");
     }
 }

@@ -287,9 +287,12 @@ impl FollowedKind {
 
 /// Returns true for a refusal of any action that ends like "Already disabled" or "is already running". Such a node
 /// may still fail its step, but the step has not changed it.
-pub fn is_already_so_refusal(status: u8, message: &str) -> bool {
+pub fn is_already_so_refusal(status: u8, message: &str, outputs: &Value) -> bool {
+    // The error of a run or a task, and the reason for a lock, are free text, which may end in the same way.
+    let has_run = ["result", "exitcode"].iter().any(|name| outputs.get(name).is_some());
+    let is_refusal = status != 0 && !has_run && !message.starts_with(crate::PUPPET_DISABLED);
     let word = message.split_whitespace().nth_back(1);
-    status != 0 && word.is_some_and(|word| word.eq_ignore_ascii_case("already"))
+    is_refusal && word.is_some_and(|word| word.eq_ignore_ascii_case("already"))
 }
 
 /// Returns the time after which the agent ends a shell command, if the inputs have one.
@@ -360,6 +363,19 @@ mod tests {
             (json!({"exitcode": null, "success": true}), Some("the command was killed")),
         ] {
             assert_eq!(failure("shell", "run", &outputs).as_deref(), reason, "{outputs}");
+        }
+    }
+
+    #[test]
+    fn only_a_refusal_shows_that_a_node_had_the_wanted_state() {
+        let locked = format!("{}: 'freeze is already approved'", crate::PUPPET_DISABLED);
+        for (message, outputs, expected) in [
+            ("Could not disable Puppet: Already disabled", json!({}), true),
+            ("user deploy already exists", json!({"result": "failed"}), false),
+            ("user deploy already exists", json!({"exitcode": 1}), false),
+            (&locked, json!({}), false),
+        ] {
+            assert_eq!(is_already_so_refusal(1, message, &outputs), expected, "{message}");
         }
     }
 

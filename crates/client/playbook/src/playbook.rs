@@ -233,7 +233,7 @@ impl Playbook {
     }
 
     /// Returns the steps that have a rollout, in the order of the file.
-    pub(crate) fn rollouts(&self) -> Vec<Arc<Step>> {
+    pub fn rollouts(&self) -> Vec<Arc<Step>> {
         let mut steps = self.all_steps();
         steps.retain(|step| step.rollout().is_some());
         steps

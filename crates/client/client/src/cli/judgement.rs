@@ -118,12 +118,7 @@ impl Reach {
         self.has_conditions = crate::request::filter::has_conditions(filter);
         let Shortfall { missed, is_for_all, .. } = &mut self.shortfall;
         *is_for_all = listed.is_none() && Filter { agent: Vec::new(), ..filter.clone() }.is_empty();
-        let mut agents: BTreeSet<_> = filter.agent.iter().map(String::as_str).collect();
-        agents.retain(|agent| !Filter::COMMON_AGENTS.contains(agent));
-        let by_node = Filter { agent: Vec::new(), identity: Vec::new(), ..filter.clone() };
-        self.is_judged_by_lists = by_node.is_empty()
-            && agents.len() <= 1
-            && !agents.iter().any(|agent| agent.starts_with('/'));
+        self.is_judged_by_lists = crate::request::filter::has_only_names_and_agents(filter);
         missed.retain_identities(&filter.identity);
         if let Some(listed) = listed {
             let listed: BTreeSet<_> = listed.iter().map(Identity::as_str).collect();

@@ -12,6 +12,7 @@ mod nodes;
 mod picture;
 mod plan;
 mod resume;
+mod retries;
 mod screen;
 mod show;
 mod simulate;

@@ -32,6 +32,8 @@ pub(crate) struct Progress {
     /// Limit: the size of the job's file.
     pub(crate) needed_lists: Vec<NeededList>,
     pub(crate) inheritance: Option<Inheritance>,
+    /// True if nodes were retried while their failures held the job.
+    pub(crate) has_retried_hold: bool,
     /// The reasons why nodes have failed or could not be asked, and the steps that passed nodes have got.
     pub(crate) messages: Labels,
     /// The lines that explain failures beyond their messages.
@@ -100,6 +102,7 @@ impl Progress {
                 }
             }
             Record::Retried(Names(nodes)) => {
+                self.has_retried_hold |= self.hold.is_some();
                 for node in nodes {
                     self.nodes.retry(node, self.counts_as_failure(node));
                     self.on_new_state(node, State::Missed);
@@ -354,6 +357,19 @@ impl Progress {
         matches!(self.state(node), Some(State::Failed | State::Silent | State::Running))
             && !self.nodes.is_disabled(node)
             && !is_excused
+    }
+
+    pub(crate) fn has(&self, wanted: State) -> bool {
+        self.count(|state| state == wanted) > 0
+    }
+
+    /// Returns true if the job has started work whose results a later run can fetch.
+    pub(crate) fn has_results_to_fetch(&self) -> bool {
+        self.followable(State::Running) + self.followable(State::Silent) > 0
+    }
+
+    pub(crate) fn has_running_task(&self) -> bool {
+        self.counts().running > self.followable(State::Running)
     }
 
     /// Returns the number of nodes in some states.

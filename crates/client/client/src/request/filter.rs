@@ -211,9 +211,12 @@ pub(crate) fn matcher_for(identities: &[String]) -> impl Fn(&str) -> bool {
 
 /// Returns true if a filter has conditions that only a node can check, such as facts and classes.
 pub(crate) fn has_conditions(filter: &Filter) -> bool {
-    let by_node = Filter { agent: Vec::new(), identity: Vec::new(), ..filter.clone() };
     // A region's list can be searched for one agent.
-    !by_node.is_empty() || filter.agent.len() > 1
+    !has_only_names_and_agents(filter) || filter.agent.len() > 1
+}
+
+pub(crate) fn has_only_names_and_agents(filter: &Filter) -> bool {
+    Filter { agent: Vec::new(), identity: Vec::new(), ..filter.clone() }.is_empty()
 }
 
 fn given(texts: &[String]) -> impl Iterator<Item = &str> {

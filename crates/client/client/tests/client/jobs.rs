@@ -6,7 +6,6 @@ mod amending;
 mod brakes;
 mod changes;
 mod commands;
-mod first_steps;
 mod following;
 mod grouped;
 mod holds;

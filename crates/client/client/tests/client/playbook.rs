@@ -260,7 +260,7 @@ async fn what_may_have_been_done_is_asked_about_and_done_again_if_a_person_says_
 
     let doubt =
         driver.drive(&mut client, &mut Notes::default(), [resumed(None)]).await.unwrap_err();
-    assert!(doubt.to_string().contains("install was sent to eu1"), "{doubt}");
+    assert!(doubt.to_string().contains("install may have been sent to eu1"), "{doubt}");
     drop(driver);
     let (mut driver, _) = stage.take();
     let again = resumed(Some(Decision::Again));

@@ -9,7 +9,7 @@ use super::{
     asking::{Asking, Next},
     list::Taken,
 };
-use crate::{Name, PUPPET_DISABLED, Request, is_already_so_refusal};
+use crate::{Name, Request, is_already_so_refusal};
 
 impl Run {
     /// Sends a request to nodes, or starts an operation on this host.
@@ -101,9 +101,7 @@ impl Run {
         let judged = judged.unwrap_or_else(|| asking.judge(answer, &self.shown, self.setup.rules));
         self.board.answer(node, judged.failure.is_none());
         asking.disabled.extend(answer.is_disabled.then(|| node.into()));
-        // The reason for a disabled Puppet is free text, which may end like such a refusal.
-        let is_disabled = answer.is_disabled || answer.message.starts_with(PUPPET_DISABLED);
-        if node != HERE && !is_disabled && is_already_so_refusal(answer.status, &answer.message) {
+        if node != HERE && is_already_so_refusal(answer.status, &answer.message, &answer.data) {
             asking.already_so.insert(node.into());
         }
         asking.enter(node, judged);

@@ -280,8 +280,12 @@ impl Run {
         let debts = self.debts.waves.iter().filter(|owed| owed.rollout == rolling.number);
         rolling.waves =
             waves_with_debts(rollout, fleet, &self.alive(&nodes), &Vec::from_iter(debts));
-        // A wave that only pays a debt was changed before all others, whatever its place in `regions`.
-        rolling.waves.sort_by_key(|wave| !wave.nodes.is_empty());
+        // A wave that owes its check was changed before all others, whatever its place in `regions`.
+        let number = rolling.number;
+        rolling.waves.sort_by_key(|wave| {
+            let owes_check = self.debts.of_wave(number, wave).any(|owed| owed.needs_check);
+            (!wave.nodes.is_empty(), !owes_check)
+        });
         if self.phase == Phase::Main {
             rolling.canaries = canaries(rollout, &self.setup, &nodes, &rolling.waves);
         }

@@ -16,7 +16,7 @@ use crate::connection::recipients::only_for;
 use crate::discovery::{Continue, Discovered, DiscoveryError, Method, Source, Wanted, discover};
 use crate::gateways::{Search, SearchEvent, Thoroughness, search};
 use crate::job::Coverage;
-use crate::request::filter::{has_conditions, literal_identities, named_by};
+use crate::request::filter::{has_only_names_and_agents, literal_identities, named_by};
 
 impl DiscoveryArgs {
     /// Finds the nodes with a method from [`Self::choose_method`].
@@ -167,7 +167,8 @@ impl DiscoveryArgs {
     ) -> Result<(Discovered, Reach), DiscoveryError> {
         let purpose = self.purpose(session.client, wanted);
         // A region names its missed nodes only after one of its nodes has replied, and a pattern may match none.
-        let has_patterns = !wanted.filter.identity.is_empty() && !has_conditions(&wanted.filter);
+        let has_patterns =
+            !wanted.filter.identity.is_empty() && has_only_names_and_agents(&wanted.filter);
         let thoroughness = if wanted.is_change && has_patterns {
             Thoroughness::Strict
         } else {

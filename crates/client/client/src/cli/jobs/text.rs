@@ -182,9 +182,10 @@ fn next_steps(job: &ListedJob, progress: &Progress) -> Vec<String> {
         format!("--job {}", summary.name)
     };
     let steps = of_job(progress, Some(Step::Continue(option)), Detail::All, None);
-    // This command is the one that such a step names.
-    let steps = steps.iter().filter(|step| !matches!(step, Step::CheckSilent));
-    let mut lines: Vec<_> = steps.map(|step| step.text(&summary.name, progress)).collect();
+    // A step need not name the command that shows it.
+    let own_command = format!(": antiphon jobs show {}", summary.name);
+    let text = |step: &Step<'_>| step.text(&summary.name, progress).replace(&own_command, ".");
+    let mut lines: Vec<_> = steps.iter().map(text).collect();
     if summary.without_gateway {
         lines.push(WITHOUT_GATEWAY.to_owned());
     }

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::iter::successors;
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -11,6 +13,9 @@ const COMMANDS: [&str; 8] = ["req", "rpc", "request", "find", "discover", "facts
 
 /// The mode bit of a link in `/proc/PID/fd` whose file is open for reading.
 const READABLE: u32 = 0o400;
+
+/// The first of the file descriptors that shells reserve for themselves.
+const SHELLS_OWN_FILES: Range<u8> = 10..16;
 
 /// The format in which a client prints its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,19 +47,40 @@ pub(super) fn client_output() -> Option<Output> {
 /// Returns true if standard input is the standard output of another running command. Programs that start commands
 /// with a pipe, such as cron and `sshd`, have it open under another number.
 pub(super) fn has_writer() -> bool {
-    fs::read_link("/proc/self/fd/0").is_ok_and(|pipe| processes_by_output().contains_key(&pipe))
+    let Ok(pipe) = fs::read_link("/proc/self/fd/0") else { return false };
+    let ancestors: Vec<_> =
+        successors(Some(PathBuf::from("/proc/self")), |it| parent(it)).collect();
+    processes_by_output().contains_key(&pipe)
+        || other_processes().any(|it| !ancestors.contains(&it) && has_set_aside(&it, &pipe))
+}
+
+/// Returns true if a process is like a shell that keeps this pipe while it redirects the output of one command.
+fn has_set_aside(process: &Path, pipe: &Path) -> bool {
+    SHELLS_OWN_FILES.map(|number| process.join(format!("fd/{number}"))).any(|link| {
+        fs::read_link(&link).is_ok_and(|file| file == pipe)
+            && link.symlink_metadata().is_ok_and(|link| link.mode() & READABLE == 0)
+    })
+}
+
+fn parent(process: &Path) -> Option<PathBuf> {
+    let status = fs::read_to_string(process.join("status")).ok()?;
+    Some(Path::new("/proc").join(status.lines().find_map(|it| it.strip_prefix("PPid:"))?.trim()))
+}
+
+fn other_processes() -> impl Iterator<Item = PathBuf> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let is_other = |name: &str| name.parse::<u32>().is_ok_and(|id| id != std::process::id());
+    entries.filter(move |it| is_other(&it.file_name().to_string_lossy())).map(|it| it.path())
 }
 
 /// Returns the other processes, by the pipe that is their standard output.
 fn processes_by_output() -> BTreeMap<PathBuf, Vec<PathBuf>> {
     let mut writers = BTreeMap::<_, Vec<_>>::new();
-    for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let id = entry.file_name().to_string_lossy().parse::<u32>();
-        if id.is_ok_and(|id| id != std::process::id())
-            && let Ok(output) = fs::read_link(entry.path().join("fd/1"))
+    for process in other_processes() {
+        if let Ok(output) = fs::read_link(process.join("fd/1"))
             && output.to_string_lossy().starts_with("pipe:")
         {
-            writers.entry(output).or_default().push(entry.path());
+            writers.entry(output).or_default().push(process);
         }
     }
     writers

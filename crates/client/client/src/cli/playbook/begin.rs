@@ -16,6 +16,7 @@ use super::finish::{self, Ended};
 use super::nodes::{Found, SearchContext, find_nodes};
 use super::plan::{outline, warn_of_missing_facts};
 use super::resume::report;
+use super::retries;
 use super::screen::Screen;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
 use crate::cli::console::Console;
@@ -220,9 +221,9 @@ impl RunPlaybookArgs {
             own_region: own_region(&self.connect, &prepared, environment)?,
             region_fact: self.region_fact.as_deref(),
         };
-        let is_halted = open.job.progress().hold.is_some()
+        let mut is_halted = open.job.progress().hold.is_some()
             || finish::waits_for_run(&open.job, &prepared.playbook, &store);
-        let is_idle = is_halted || open.job.can_skip_search();
+        let mut is_idle = is_halted || open.job.can_skip_search();
         let found = if is_idle {
             Found::default()
         } else {
@@ -242,8 +243,12 @@ impl RunPlaybookArgs {
             warn_of_missing_facts(&planned, session.console);
         }
         begun.setup.fleet.remove(&found.excluded);
-        let retried = job.progress().retried().filter(|it| job.progress().is_retried_failure(it));
-        begun.setup.retried = retried.map(|node| node.as_str().into()).collect();
+        if !is_idle
+            && !retries::put_first(&prepared.playbook, &mut begun.setup, &job, session.console)
+        {
+            (is_halted, is_idle) = (true, true);
+            begun.setup.fleet = Default::default();
+        }
         begun.setup.required_regions =
             required_regions(&found, &job, &session.client.allow_missing_regions);
         if !is_halted

@@ -179,7 +179,7 @@ impl Watcher for Screen {
             }
             Question::GoOn(question) => format!("{question}? [y/N]"),
             Question::Doubt { step, nodes } => format!(
-                "{step} was sent to {nodes} before the run was interrupted, and may have been executed.\n\
+                "{step} may have been sent to {nodes}, and executed, before the run was interrupted.\n\
                  Execute it (a)gain there, or (s)kip it?"
             ),
         };

@@ -113,15 +113,16 @@ pub(crate) fn of_job<'a>(
         if can_retry(progress) {
             steps.push(Step::Retry);
         }
+        // A run that fetches results may still hear from the silent nodes.
+        if progress.has(State::Silent) && !progress.has_results_to_fetch() {
+            steps.push(Step::CheckSilent);
+        }
         if can_wait(progress) {
             steps.extend(next_run);
         }
         if has_only_disabled_failures(progress) {
             steps.push(Step::RetryDisabled);
         }
-    }
-    if has(progress, State::Silent) {
-        steps.push(Step::CheckSilent);
     }
     let tasks = progress.tasks.group(progress.in_state(State::Failed)).into_iter();
     steps.extend(tasks.filter_map(|(id, nodes)| Some(Step::ShowTask(id?, nodes))).take(RUNS_MAX));
@@ -134,9 +135,16 @@ pub(crate) fn of_job<'a>(
 
 /// Returns the steps for what earlier runs of a playbook have left midway.
 fn restorations(progress: &Progress) -> Vec<Step<'_>> {
-    let hold = progress.hold.iter().map(|_| Step::EndHold);
-    let resume = progress.runs.first().map(|run| Step::Resume(run));
-    undos(progress).into_iter().chain(hold).chain(resume).collect()
+    let mut steps = undos(progress);
+    if progress.hold.is_some() {
+        // No failed node would show whether the cause is gone before the playbook reaches further ones.
+        if progress.has(State::Silent) && !progress.has(State::Failed) {
+            steps.push(Step::CheckSilent);
+        }
+        steps.push(Step::EndHold);
+    }
+    steps.extend(progress.runs.first().map(|run| Step::Resume(run)));
+    steps
 }
 
 /// Returns a step for each run that has steps left to undo, the latest first.
@@ -149,7 +157,7 @@ fn next_run(job: &Job) -> Option<Step<'static>> {
     let progress = job.progress();
     let retried = progress.retried().count();
     let waits_for_new_nodes = progress.count(State::is_waiting) > retried;
-    if has_results_to_fetch(progress) {
+    if progress.has_results_to_fetch() {
         Some(Step::FetchResults)
     } else if job.excess_failures().is_some() && progress.counts().running + retried == 0 {
         None
@@ -177,8 +185,8 @@ fn for_unnamed_job<'a>(run: &JobRun<'a>, ending: &Ending<'_>) -> Vec<Step<'a>> {
     let has_retry = is_amendable && can_retry(progress);
     let is_stopped_by_silence = is_amendable
         && ending.is_stopped()
-        && has(progress, State::Silent)
-        && !has_results_to_fetch(progress);
+        && progress.has(State::Silent)
+        && !progress.has_results_to_fetch();
     let mut file = file_to_offer(run, ending);
     if offers_retry && (has_retry || is_stopped_by_silence) {
         file = job.path();
@@ -188,7 +196,7 @@ fn for_unnamed_job<'a>(run: &JobRun<'a>, ending: &Ending<'_>) -> Vec<Step<'a>> {
     if has_retry {
         steps.extend([Step::Retry, Step::RerunAfterRetry(option)]);
     } else if is_stopped_by_silence {
-        steps.extend([Step::CheckSilent, Step::RerunAfterRetry(option)]);
+        steps.push(Step::CheckSilent);
     } else if !job.is_stopped_by_majority() {
         steps.push(Step::RerunWith(option));
     }
@@ -239,7 +247,7 @@ fn repairs(progress: &Progress) -> Vec<Step<'_>> {
 
 /// Returns the steps that repeat the action on silent nodes, or finish a job without some of its work.
 fn ways_to_give_up(progress: &Progress, detail: Detail) -> Vec<Step<'_>> {
-    let has = |state| has(progress, state);
+    let has = |state| progress.has(state);
     let (has_disabled, has_others) =
         (progress.disabled_nodes().next().is_some(), !has_only_disabled_failures(progress));
     let gives_up_waiting = detail == Detail::All && progress.count(State::is_waiting) > 0;
@@ -263,7 +271,7 @@ fn ways_to_give_up(progress: &Progress, detail: Detail) -> Vec<Step<'_>> {
         (has(State::Passed), "To leave the nodes that were left midway as they are", "--passed"),
         (has(State::Silent), "To continue without the silent nodes", "--silent"),
         (
-            has_running_task(progress),
+            progress.has_running_task(),
             "To continue without the results of the running nodes",
             "--running",
         ),
@@ -311,7 +319,7 @@ pub(super) fn file_to_offer<'a>(
         Offer::Never => false,
         Offer::Always => true,
         Offer::IfWatched => {
-            is_watched && (progress.needs_search() || has_results_to_fetch(progress))
+            is_watched && (progress.needs_search() || progress.has_results_to_fetch())
         }
     };
     // If no node was asked, the same command finishes the job without any option.
@@ -330,14 +338,15 @@ fn rerun_option(job: &Job, file: &Path) -> Option<String> {
 
 /// Returns true if a node has failed, was undone or was left midway, and repairing it is up to the user.
 fn can_retry(progress: &Progress) -> bool {
-    let others =
-        progress.disabled_nodes().count() + progress.nodes_with(Remark::RefusedByDaemon).count();
-    progress.counts().failed > others || has(progress, State::Passed)
+    let lasting = [Remark::RefusedByDaemon, Remark::AlreadySo, Remark::NotApplicable];
+    let refused = lasting.into_iter().flat_map(|remark| progress.nodes_with(remark));
+    progress.counts().failed > refused.chain(progress.disabled_nodes()).count()
+        || progress.has(State::Passed)
 }
 
 fn has_only_disabled_failures(progress: &Progress) -> bool {
     let disabled = progress.disabled_nodes().count();
-    disabled > 0 && disabled == progress.counts().failed && !has(progress, State::Passed)
+    disabled > 0 && disabled == progress.counts().failed && !progress.has(State::Passed)
 }
 
 /// Returns true if a later run may get further without a person's help.
@@ -350,19 +359,6 @@ fn can_wait(progress: &Progress) -> bool {
     may_return
         || has_task
         || progress.has_debts()
-        || has_results_to_fetch(progress)
+        || progress.has_results_to_fetch()
         || progress.count(State::is_waiting) > 0
-}
-
-/// Returns true if the job has started Puppet runs whose results a later run can fetch.
-pub(super) fn has_results_to_fetch(progress: &Progress) -> bool {
-    progress.followable(State::Running) + progress.followable(State::Silent) > 0
-}
-
-fn has_running_task(progress: &Progress) -> bool {
-    progress.counts().running > progress.followable(State::Running)
-}
-
-fn has(progress: &Progress, wanted: State) -> bool {
-    progress.count(|state| state == wanted) > 0
 }

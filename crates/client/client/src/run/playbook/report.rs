@@ -383,7 +383,7 @@ impl Answered {
     }
 
     fn is_already_so(&self) -> bool {
-        self.status.is_some_and(|status| is_already_so_refusal(status, &self.message))
+        self.status.is_some_and(|status| is_already_so_refusal(status, &self.message, &self.data))
     }
 }
 

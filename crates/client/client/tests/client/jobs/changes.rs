@@ -106,11 +106,11 @@ async fn result_for_a_program_has_no_further_line() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn list_cannot_tell_whether_a_node_has_two_agents() {
+async fn filter_with_several_agents_exits_with_1_too() {
     let site = without_db().await;
     site.lists.set(&["db"], Disconnected);
-    for line in ["req puppet disable -A nginx", "req puppet disable -A /^ng/"] {
-        assert_ends(&site.run(line, &[]).await, 0, "These nodes may not match the filter");
+    for line in ["req puppet disable -A nginx", "req puppet disable -A /^ng/ -I /db/"] {
+        assert_ends(&site.run(line, &[]).await, 1, "Missed in eu: db");
     }
 }
 

@@ -133,6 +133,13 @@ async fn batches_stop_for_packages_and_for_a_service_that_still_runs() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn retry_is_not_advised_for_nodes_that_lack_the_package() {
+    let site = site_of(without_package).await;
+    let ended = site.run("req package update package=shop --job x", &[]).await;
+    assert!(ended.err.contains("dismiss x --failed") && !ended.err.contains("retry"), "{ended:#?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn job_of_an_earlier_release_does_not_stop_for_packages() {
     let site = site_of(broken_apt).await;
     let line = "req package update package=shop --batch 1 --job old -j";

@@ -1,6 +1,7 @@
 //! Two commands at once with one `--job`, which are killed at random points while nodes return.
 
 mod decisions;
+mod first_steps;
 mod table;
 
 use std::future::poll_fn;

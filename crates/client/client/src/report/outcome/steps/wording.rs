@@ -4,7 +4,7 @@ use antiphon_output::{human, quoted};
 use antiphon_playbook::HERE;
 use antiphon_wire::Identity;
 
-use super::{Step, has, has_results_to_fetch, has_running_task, rerun_option};
+use super::{Step, rerun_option};
 use crate::job::{Gap, Job, JobKind, Progress, Remark, State};
 use crate::text::some_nodes;
 
@@ -31,7 +31,7 @@ impl Step<'_> {
                 format!("A run was interrupted. To continue it: antiphon playbook resume {run}")
             }
             Self::RepeatPlaybook => "To finish the nodes that were left midway, run the playbook again. That repeats all steps on all its nodes.".to_owned(),
-            Self::Retry if has(progress, State::Undone) || has(progress, State::Passed) => {
+            Self::Retry if progress.has(State::Undone) || progress.has(State::Passed) => {
                 let nodes = nodes_to_retry(progress).unwrap_or_default();
                 format!("To repeat all steps on {nodes}: {retry}")
             }
@@ -46,7 +46,7 @@ impl Step<'_> {
                 "To reach the remaining nodes, without repeating the action on the others, run its command with {option}"
             ),
             Self::RerunWith(option) => {
-                let purpose = if has_results_to_fetch(progress) {
+                let purpose = if progress.has_results_to_fetch() {
                     "To ask for the missing results, without repeating a run"
                 } else if progress.has_debts() {
                     "To run the checks and final steps that the playbook still owes"
@@ -84,7 +84,7 @@ impl Step<'_> {
             Self::SelectWithPuppetDb => "Offline nodes may not match the filter. With --dm puppetdb, a new command misses only those that do.".to_owned(),
             Self::RetrySilent => {
                 // That option also takes the nodes with a running task.
-                let running = if has_running_task(progress) { " and the running" } else { "" };
+                let running = if progress.has_running_task() { " and the running" } else { "" };
                 format!(
                     "To let the next run try the silent{running} nodes again, although they may have run the action: {retry} --silent"
                 )
@@ -115,13 +115,13 @@ impl Step<'_> {
 
 /// Describes the nodes that `antiphon jobs retry` takes without options, if there are any.
 fn nodes_to_retry(progress: &Progress) -> Option<String> {
-    let others = match (has(progress, State::Failed), has(progress, State::Undone)) {
+    let others = match (progress.has(State::Failed), progress.has(State::Undone)) {
         (true, true) => Some("the failed and the undone nodes"),
         (true, false) => Some("the failed nodes"),
         (false, true) => Some("the undone nodes"),
         (false, false) => None,
     };
-    if !has(progress, State::Passed) {
+    if !progress.has(State::Passed) {
         return others.map(str::to_owned);
     }
     let midway = "the nodes that were left midway";

@@ -25,9 +25,7 @@ pub enum DriveError {
     Task(#[from] TaskError),
     /// Nodes may have executed a step before a crash, and the user has not decided whether to
     /// repeat it.
-    #[error(
-        "{step} was sent to {nodes} before the run was interrupted, and may have been executed"
-    )]
+    #[error("{step} may have been sent to {nodes}, and executed, before the run was interrupted")]
     Doubt {
         /// The step.
         step: String,

@@ -221,3 +221,46 @@ async fn killed_run_keeps_its_debt_from_reruns_until_it_is_resumed_or_undone() {
         assert_eq!((site.run(&line, &[]).await.code(), &*site.take_log()[0]), (0, "check a"));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn failed_check_passes_before_a_region_that_has_returned_is_changed() {
+    let (site, _us) = Site::with_log(&NODES).await;
+    let steps = rollout(LOCAL_CHECK).replace("[eu, us]", "[rest]");
+    let line = site.playbook("{}", &steps) + " --job x";
+    ["a", "b"].iter().for_each(|node| site.set_power(node, false));
+    site.set_failing("us", true);
+    assert_eq!(site.run(&line, &[]).await.code(), 2);
+    ["a", "b"].iter().for_each(|node| site.set_power(node, true));
+    site.jobs("retry x").await;
+
+    assert_eq!(site.run(&line, &[]).await.code(), 2);
+
+    let log = site.take_log();
+    assert!(log.iter().all(|line| line == "change c.far.us"), "{log:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn retried_node_comes_before_a_late_node_of_an_earlier_wave_or_of_its_step() {
+    for steps in [rollout(NODE_CHECK), CHANGE.replace("change,", "change, on: fleet,")] {
+        let (site, _us) = Site::with_log(&NODES).await;
+        let line = site.playbook("{}", &steps) + " --job x";
+        site.set_power("b", false);
+        machines::with("c.far.us", |machine| machine.is_broken = true);
+        assert_eq!(site.run(&line, &[]).await.code(), 2);
+        site.set_power("b", true);
+        site.take_log();
+
+        site.jobs("retry x").await;
+        assert_eq!((site.run(&line, &[]).await.code(), site.take_log()), (2, Vec::new()));
+
+        site.jobs("retry x").await;
+        site.set_power("c.far.us", false);
+        assert_ends(&site.run(&line, &[]).await, 1, "retried nodes are offline");
+        assert_eq!(site.take_log(), NOTHING);
+
+        site.set_power("c.far.us", true);
+        machines::with("c.far.us", |machine| machine.is_broken = false);
+        assert_ends(&site.run(&line, &[]).await, 1, "Rerun this command");
+        assert_ends(&site.run(&line, &[]).await, 0, "was finished");
+    }
+}

@@ -10,7 +10,7 @@ use rand_core::{Rng as _, SeedableRng as _};
 use regex::regex;
 use serde_json::Value;
 
-use super::{Site, Switch, Us};
+use crate::jobs::{Site, Switch, Us};
 use crate::machines::{self, machine};
 use crate::puppet_nodes::{self, puppet_node};
 use crate::support::Ended;
@@ -135,6 +135,18 @@ impl World {
         }
     }
 
+    /// Takes a failing node down, or lets an offline one return to a change that fails there too.
+    fn worsen(&mut self, node: &'static str) {
+        let (fault, absence) = match FAULTS.with_borrow(|faults| faults.get(node).copied()) {
+            Some(Fault::Failing) => (Fault::Offline, Absence::Disconnected),
+            Some(Fault::Offline) if !node.ends_with(".us") => (Fault::Failing, Absence::Silent),
+            _ => return,
+        };
+        FAULTS.with_borrow_mut(|faults| faults.insert(node, fault));
+        self.site.lists.set(&[node], absence);
+        self.history.push_str(&format!("{node} is now {fault:?}.\n"));
+    }
+
     fn repair(&mut self) {
         FAULTS.take();
         self.site.lists.set(&NODES, Absence::Silent);
@@ -201,6 +213,8 @@ async fn follow_first_steps(seed: u64) {
     for round in 0..ROUNDS {
         if round == repair_round {
             world.repair();
+        } else if round > 0 {
+            (0..draw(4)).for_each(|_| world.worsen(NODES[draw(NODES.len())]));
         }
         let is_repaired = round >= repair_round;
         let ended = world.run(&format!("{} {}", world.command, world.continuation)).await;
