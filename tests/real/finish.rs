@@ -173,9 +173,12 @@ fn start_node(fabric: &Fabric, region: &str, node: &str) -> Process {
     process
 }
 
-/// Returns the command line with the option at the end of a command's messages.
+/// Returns the command line with the first option that a command has advised.
 fn as_advised(line: &str, ended: &Ended) -> String {
-    let (_, option) = ended.err.lines().last().unwrap().rsplit_once(" --").expect(&ended.err);
+    let is_advice =
+        |line: &&str| line.starts_with("  --") || line.contains(" --allow-missing-regions ");
+    let advice = ended.err.lines().find(is_advice).expect(&ended.err);
+    let (_, option) = advice.rsplit_once(" --").unwrap();
     format!("{line} --{option}")
 }
 
@@ -251,7 +254,8 @@ async fn playbook_is_finished_only_where_that_is_the_same_job() {
     fleet.start_the_two().await;
     set_hook("kill -9 $PPID");
     fleet.user.run_until_killed(&line).await;
-    assert!(fleet.expect(&line, 2).await.err.contains("no node is left"), "resume will ask them");
+    let Ended { err, .. } = fleet.expect(&line, 2).await;
+    assert!(err.contains("Nothing was sent") && err.contains("playbook resume"), "{err}");
     set_hook("exit 1");
     fleet.expect("playbook resume", 2).await;
     set_hook("");

@@ -33,7 +33,7 @@ async fn job_reminds_of_a_failed_undo_until_it_is_done() {
 
     let interrupted = fleet.expect(LINE, 2).await;
     let resumed = fleet.expect(step(&interrupted, "To continue it"), 2).await;
-    fleet.expect(step(&resumed, "To continue without them"), 0).await;
+    fleet.expect(step(&resumed, "To continue without the silent nodes"), 0).await;
     let finished = fleet.expect(LINE, 0).await;
     assert!(finished.err.ends_with("3 done in eu, us; 1 left out\n"), "{finished:#?}");
 

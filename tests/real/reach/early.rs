@@ -96,9 +96,9 @@ async fn site_that_is_away_delays_no_command_and_is_named() {
 
     stop(&mut fabric, "us-1").await;
 
-    for line in [FIND, &format!("{DISABLE} --discovery-timeout 600")] {
+    for (line, code) in [(FIND, 0), (&format!("{DISABLE} --discovery-timeout 600"), 1)] {
         let ended = early(&user, line).await;
-        assert_eq!((ended.code, lines(&ended)), (Some(0), fabric.nodes_of("eu")), "{ended:#?}");
+        assert_eq!((ended.code, lines(&ended)), (Some(code), fabric.nodes_of("eu")), "{ended:#?}");
         assert!(ended.err.contains("1 site away: us"), "{ended:#?}");
     }
     let strict = early(&user, &format!("{FIND} --strict")).await;
@@ -183,7 +183,10 @@ async fn named_node_that_is_off_is_not_awaited() {
     let line = format!("{DISABLE} --timeout 600 -I n1.eu.example.net -I gone.us.example.net");
     let ended = early(&user, &line).await;
 
-    assert!(ended.fails_with("offline nodes: gone.us.example.net (not connected)"), "{ended:#?}");
+    assert!(
+        ended.fails_with("no region knows in this collective: gone.us.example.net"),
+        "{ended:#?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
