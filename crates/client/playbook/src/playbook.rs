@@ -233,7 +233,7 @@ impl Playbook {
     }
 
     /// Returns the steps that have a rollout, in the order of the file.
-    pub fn rollouts(&self) -> Vec<Arc<Step>> {
+    pub(crate) fn rollouts(&self) -> Vec<Arc<Step>> {
         let mut steps = self.all_steps();
         steps.retain(|step| step.rollout().is_some());
         steps
@@ -284,7 +284,8 @@ fn collect(steps: &Steps, all: &mut Vec<Arc<Step>>) {
 }
 
 impl Step {
-    pub(crate) fn rollout(&self) -> Option<&Rollout> {
+    /// Returns the rollout of a group, if it has one.
+    pub fn rollout(&self) -> Option<&Rollout> {
         match &self.work {
             Work::Steps { rollout, .. } => rollout.as_ref(),
             Work::Request(_) | Work::Wait(_) => None,

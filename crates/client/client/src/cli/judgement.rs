@@ -118,7 +118,8 @@ impl Reach {
         self.has_conditions = crate::request::filter::has_conditions(filter);
         let Shortfall { missed, is_for_all, .. } = &mut self.shortfall;
         *is_for_all = listed.is_none() && Filter { agent: Vec::new(), ..filter.clone() }.is_empty();
-        self.is_judged_by_lists = crate::request::filter::has_only_names_and_agents(filter);
+        self.is_judged_by_lists = crate::request::filter::has_only_names_and_agents(filter)
+            && !filter.agent.iter().any(|agent| agent.starts_with('/'));
         missed.retain_identities(&filter.identity);
         if let Some(listed) = listed {
             let listed: BTreeSet<_> = listed.iter().map(Identity::as_str).collect();

@@ -88,6 +88,14 @@ impl Job {
         retried.chunks(size.max(1)).chain(others.chunks(size.max(1))).collect()
     }
 
+    /// Returns true if the nodes that have stopped a playbook were retried, and have no new result. Only a job with a
+    /// name is ever held.
+    pub(crate) fn awaits_retries(&self) -> bool {
+        self.is_playbook()
+            && self.progress.retried_failures() > 0
+            && (self.progress.has_retried_hold || !self.has_user_chosen_name())
+    }
+
     /// Returns true if failures keep a batch from starting. They never keep retried nodes from doing so.
     pub(crate) fn must_not_start(&self, batch: &[Identity]) -> bool {
         self.excess_failures().is_some()

@@ -231,8 +231,8 @@ impl Ending<'_> {
     fn is_cut_short(&self) -> bool {
         let JobUse::Run(JobRun { job, .. }) = &self.job else { return false };
         let progress = job.progress();
-        let is_braked =
-            job.excess_failures().is_some() || job.is_at_limit() || progress.hold.is_some();
+        let is_held = progress.hold.is_some() || job.awaits_retries();
+        let is_braked = job.excess_failures().is_some() || job.is_at_limit() || is_held;
         (is_braked && progress.needs_search())
             || !progress.runs.is_empty()
             || job.has_pending_nodes()

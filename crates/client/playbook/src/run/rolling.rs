@@ -280,11 +280,17 @@ impl Run {
         let debts = self.debts.waves.iter().filter(|owed| owed.rollout == rolling.number);
         rolling.waves =
             waves_with_debts(rollout, fleet, &self.alive(&nodes), &Vec::from_iter(debts));
-        // A wave that owes its check was changed before all others, whatever its place in `regions`.
+        // A wave that owes its check was changed before all others, whatever its place in `regions`. Retried nodes
+        // come next, but do not overtake a named region in which the change has not been tried.
         let number = rolling.number;
+        let is_canary =
+            |it: &Name| rollout.names_region(it) && self.setup.required_regions.contains(it);
         rolling.waves.sort_by_key(|wave| {
             let owes_check = self.debts.of_wave(number, wave).any(|owed| owed.needs_check);
-            (!wave.nodes.is_empty(), !owes_check)
+            let is_urgent = self.setup.retried.is_empty()
+                || wave.nodes.iter().any(|node| self.setup.retried.contains(node))
+                || wave.regions.iter().any(is_canary);
+            (!wave.nodes.is_empty(), !owes_check, !is_urgent)
         });
         if self.phase == Phase::Main {
             rolling.canaries = canaries(rollout, &self.setup, &nodes, &rolling.waves);

@@ -221,9 +221,9 @@ impl RunPlaybookArgs {
             own_region: own_region(&self.connect, &prepared, environment)?,
             region_fact: self.region_fact.as_deref(),
         };
-        let mut is_halted = open.job.progress().hold.is_some()
+        let is_halted = open.job.progress().hold.is_some()
             || finish::waits_for_run(&open.job, &prepared.playbook, &store);
-        let mut is_idle = is_halted || open.job.can_skip_search();
+        let is_idle = is_halted || open.job.can_skip_search();
         let found = if is_idle {
             Found::default()
         } else {
@@ -244,10 +244,9 @@ impl RunPlaybookArgs {
         }
         begun.setup.fleet.remove(&found.excluded);
         if !is_idle
-            && !retries::put_first(&prepared.playbook, &mut begun.setup, &job, session.console)
+            && let Err(error) = retries::put_first(&prepared.playbook, &mut begun.setup, &job)
         {
-            (is_halted, is_idle) = (true, true);
-            begun.setup.fleet = Default::default();
+            return finish::conclude_without_run(job, Err(error), session);
         }
         begun.setup.required_regions =
             required_regions(&found, &job, &session.client.allow_missing_regions);

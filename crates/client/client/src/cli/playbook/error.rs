@@ -34,6 +34,11 @@ pub(super) enum PlaybookError {
         /// The regions to allow. `None` if that would not help, because a job has no other node left.
         allow: Option<String>,
     },
+    /// Nodes whose failure has stopped the job were retried, and are offline.
+    #[error(
+        "no step runs while these retried nodes are offline: {nodes}; rerun this command once they are back, or dismiss them if they are gone for good"
+    )]
+    RetriesOffline { nodes: String },
     /// The job owes the check of a wave, but has no node for it.
     #[error("no step runs, because the job owes the check of {place}, and {reason}")]
     Unchecked { place: String, reason: String },
@@ -141,6 +146,7 @@ impl PlaybookError {
             | Self::Nodes { .. }
             | Self::Unreached { .. }
             | Self::Unchecked { .. }
+            | Self::RetriesOffline { .. }
             | Self::Waves { .. }
             | Self::Store(_)
             | Self::NobodyToAsk { .. }
@@ -154,9 +160,10 @@ impl PlaybookError {
         match self {
             Self::Command(error) => error.verdict(),
             Self::Reworded { verdict, .. } => *verdict,
-            Self::Drive { .. } | Self::Unreached { .. } | Self::Unchecked { .. } => {
-                Verdict::Partial
-            }
+            Self::Drive { .. }
+            | Self::Unreached { .. }
+            | Self::Unchecked { .. }
+            | Self::RetriesOffline { .. } => Verdict::Partial,
             Self::Store(
                 StoreError::Running { .. }
                 | StoreError::Locked { .. }

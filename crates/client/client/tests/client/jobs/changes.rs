@@ -109,9 +109,11 @@ async fn result_for_a_program_has_no_further_line() {
 async fn filter_with_several_agents_exits_with_1_too() {
     let site = without_db().await;
     site.lists.set(&["db"], Disconnected);
-    for line in ["req puppet disable -A nginx", "req puppet disable -A /^ng/ -I /db/"] {
+    for line in ["req puppet disable -A nginx", "req puppet disable -A nginx -I /db/"] {
         assert_ends(&site.run(line, &[]).await, 1, "Missed in eu: db");
     }
+    let by_pattern = site.run("req puppet disable -A /^ng/", &[]).await;
+    assert_ends(&by_pattern, 0, "These nodes may not match the filter");
 }
 
 #[tokio::test(start_paused = true)]

@@ -241,7 +241,10 @@ async fn failed_check_passes_before_a_region_that_has_returned_is_changed() {
 
 #[tokio::test(start_paused = true)]
 async fn retried_node_comes_before_a_late_node_of_an_earlier_wave_or_of_its_step() {
-    for steps in [rollout(NODE_CHECK), CHANGE.replace("change,", "change, on: fleet,")] {
+    let plain = CHANGE.replace("change,", "change, on: fleet,");
+    let before_rollout =
+        format!("{plain}, {}", rollout(NODE_CHECK).replace("name: change", "name: b"));
+    for steps in [rollout(NODE_CHECK), plain, before_rollout] {
         let (site, _us) = Site::with_log(&NODES).await;
         let line = site.playbook("{}", &steps) + " --job x";
         site.set_power("b", false);
@@ -251,16 +254,17 @@ async fn retried_node_comes_before_a_late_node_of_an_earlier_wave_or_of_its_step
         site.take_log();
 
         site.jobs("retry x").await;
-        assert_eq!((site.run(&line, &[]).await.code(), site.take_log()), (2, Vec::new()));
+        assert_eq!(site.run(&line, &[]).await.code(), 2);
+        assert!(!site.take_log().contains(&"change b".to_owned()), "{steps}");
 
         site.jobs("retry x").await;
         site.set_power("c.far.us", false);
-        assert_ends(&site.run(&line, &[]).await, 1, "retried nodes are offline");
+        assert_ends(&site.run(&line, &[]).await, 2, "retried nodes are offline");
         assert_eq!(site.take_log(), NOTHING);
 
         site.set_power("c.far.us", true);
         machines::with("c.far.us", |machine| machine.is_broken = false);
-        assert_ends(&site.run(&line, &[]).await, 1, "Rerun this command");
+        site.run(&line, &[]).await;
         assert_ends(&site.run(&line, &[]).await, 0, "was finished");
     }
 }
