@@ -116,7 +116,7 @@ const DIFFERENCES: [Difference; 7] = [
         script: "act --nodes list --limit 1 --limit-seed 1",
         choria: ("c", true),
         ours: ("a", true),
-        manual: ("reference/commands.md", "at random; the same seed"),
+        manual: (FILTERS, "not the nodes that Choria's client chooses"),
     },
 ];
 
