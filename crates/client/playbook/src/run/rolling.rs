@@ -276,21 +276,21 @@ impl Run {
         let gone = waves.iter().filter(|wave| self.alive(&wave.nodes).is_empty());
         out.extend(gone.map(|wave| skipped(&taken.path, wave)));
         let number = self.playbook.rollouts().iter().position(|it| Arc::ptr_eq(it, &taken.step));
+        let steps = self.playbook.all_steps();
+        let mut earlier = steps.iter().take_while(|step| !Arc::ptr_eq(step, &taken.step));
+        // After any earlier step for nodes, a retried node may have failed there, before its wave had its turn.
+        let has_failed_here = !earlier.any(|step| step.concerns_nodes());
         let mut rolling = Rolling::new(taken, rollout, number.unwrap_or_default());
         let debts = self.debts.waves.iter().filter(|owed| owed.rollout == rolling.number);
         rolling.waves =
             waves_with_debts(rollout, fleet, &self.alive(&nodes), &Vec::from_iter(debts));
         // A wave that owes its check was changed before all others, whatever its place in `regions`. Retried nodes
-        // come next, but do not overtake a named region in which the change has not been tried.
+        // come next, because they show whether the cause is repaired.
         let number = rolling.number;
-        let is_canary =
-            |it: &Name| rollout.names_region(it) && self.setup.required_regions.contains(it);
         rolling.waves.sort_by_key(|wave| {
             let owes_check = self.debts.of_wave(number, wave).any(|owed| owed.needs_check);
-            let is_urgent = self.setup.retried.is_empty()
-                || wave.nodes.iter().any(|node| self.setup.retried.contains(node))
-                || wave.regions.iter().any(is_canary);
-            (!wave.nodes.is_empty(), !owes_check, !is_urgent)
+            let has_retry = wave.nodes.iter().any(|node| self.setup.retried.contains(node));
+            (!wave.nodes.is_empty(), !owes_check, !(has_retry && has_failed_here))
         });
         if self.phase == Phase::Main {
             rolling.canaries = canaries(rollout, &self.setup, &nodes, &rolling.waves);

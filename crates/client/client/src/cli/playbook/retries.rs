@@ -33,7 +33,9 @@ pub(super) fn put_first(
     // A rollout gives them its first batches, but a step before it goes to all nodes of its set at once.
     let steps = playbook.all_steps();
     let early = steps.iter().take_while(|step| step.rollout().is_none());
-    let early = early.filter(|step| matches!(step.work, Work::Request(_)));
+    // A group may contain the rollout, whose later waves are not late.
+    let has_rollout = steps.iter().any(|step| step.rollout().is_some());
+    let early = early.filter(|step| !has_rollout || matches!(step.work, Work::Request(_)));
     let early: BTreeSet<_> = early.filter_map(|step| step.on.as_ref()).collect();
     let (shared, others): (Vec<_>, Vec<_>) = fleet.sets.iter().partition(|(name, nodes)| {
         early.contains(name) && nodes.iter().any(|node| retried.contains(node))

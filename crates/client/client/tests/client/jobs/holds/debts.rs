@@ -244,7 +244,8 @@ async fn retried_node_comes_before_a_late_node_of_an_earlier_wave_or_of_its_step
     let plain = CHANGE.replace("change,", "change, on: fleet,");
     let before_rollout =
         format!("{plain}, {}", rollout(NODE_CHECK).replace("name: change", "name: b"));
-    for steps in [rollout(NODE_CHECK), plain, before_rollout] {
+    let group = format!("{{name: group, on: fleet, steps: [{CHANGE}]}}");
+    for steps in [rollout(NODE_CHECK), plain, before_rollout, group] {
         let (site, _us) = Site::with_log(&NODES).await;
         let line = site.playbook("{}", &steps) + " --job x";
         site.set_power("b", false);
@@ -267,4 +268,21 @@ async fn retried_node_comes_before_a_late_node_of_an_earlier_wave_or_of_its_step
         site.run(&line, &[]).await;
         assert_ends(&site.run(&line, &[]).await, 0, "was finished");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_that_has_failed_before_the_rollout_does_not_overtake_the_canary() {
+    let (site, _us) = Site::with_log(&NODES).await;
+    let before = NODE_CHECK.replace("probe,", "before, on: fleet,");
+    let steps = format!("{before}, {}", rollout(NODE_CHECK));
+    let line = site.playbook("{}", &steps) + " --job x --allow-missing-regions eu";
+    site.set_failing("us", true);
+    assert_eq!(site.run(&line, &[]).await.code(), 2);
+    site.set_failing("us", false);
+    site.jobs("retry x").await;
+
+    assert_ends(&site.run(&line, &[]).await, 0, "was finished");
+
+    let changes = site.take_log().into_iter().filter(|line| line.starts_with("change"));
+    assert_eq!(Vec::from_iter(changes), ["change a", "change b", "change c.far.us"]);
 }
