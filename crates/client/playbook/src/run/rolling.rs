@@ -276,27 +276,37 @@ impl Run {
         let gone = waves.iter().filter(|wave| self.alive(&wave.nodes).is_empty());
         out.extend(gone.map(|wave| skipped(&taken.path, wave)));
         let number = self.playbook.rollouts().iter().position(|it| Arc::ptr_eq(it, &taken.step));
-        let steps = self.playbook.all_steps();
-        let mut earlier = steps.iter().take_while(|step| !Arc::ptr_eq(step, &taken.step));
-        // After any earlier step for nodes, a retried node may have failed there, before its wave had its turn.
-        let has_failed_here = !earlier.any(|step| step.concerns_nodes());
         let mut rolling = Rolling::new(taken, rollout, number.unwrap_or_default());
         let debts = self.debts.waves.iter().filter(|owed| owed.rollout == rolling.number);
         rolling.waves =
             waves_with_debts(rollout, fleet, &self.alive(&nodes), &Vec::from_iter(debts));
-        // A wave that owes its check was changed before all others, whatever its place in `regions`. Retried nodes
-        // come next, because they show whether the cause is repaired.
-        let number = rolling.number;
-        rolling.waves.sort_by_key(|wave| {
-            let owes_check = self.debts.of_wave(number, wave).any(|owed| owed.needs_check);
-            let has_retry = wave.nodes.iter().any(|node| self.setup.retried.contains(node));
-            (!wave.nodes.is_empty(), !owes_check, !(has_retry && has_failed_here))
-        });
+        self.reorder(&mut rolling.waves, rollout, rolling.number);
         if self.phase == Phase::Main {
             rolling.canaries = canaries(rollout, &self.setup, &nodes, &rolling.waves);
         }
         self.had_change.clear();
         self.stack.push(Frame::Rolling(rolling));
+    }
+
+    /// Moves the waves ahead that an earlier run has left in doubt. `number` is that of the rollout.
+    fn reorder(&self, waves: &mut [Wave], rollout: &Rollout, number: usize) {
+        // Retried nodes show whether the cause is repaired. But they may have failed in another step, so they
+        // overtake no named region and no rack before the change has been tried in that region.
+        let is_canary = |wave: &Wave| {
+            wave.regions.iter().any(|region| {
+                (wave.group.is_some() || rollout.names_region(region))
+                    && !self.debts.tried.contains(&(number, region.clone()))
+            })
+        };
+        if let Some(up_to_canary) = waves.split_inclusive_mut(is_canary).next() {
+            let is_retried = |node: &Name| self.setup.retried.contains(node);
+            up_to_canary.sort_by_key(|wave| !wave.nodes.iter().any(is_retried));
+        }
+        // A wave that owes its check was changed before all others, whatever its place in `regions`.
+        waves.sort_by_key(|wave| {
+            let owes_check = self.debts.of_wave(number, wave).any(|owed| owed.needs_check);
+            (!wave.nodes.is_empty(), !owes_check)
+        });
     }
 
     fn begin_wave(&mut self, rolling: &mut Rolling, out: &mut Vec<Action>) {
