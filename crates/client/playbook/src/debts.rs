@@ -24,6 +24,10 @@ pub struct Debts {
     /// The named regions in which a node has come through its wave, each after the number of its rollout. Later
     /// runs may pass them, even if that node is not done yet.
     pub(crate) tried: BTreeSet<(usize, Name)>,
+    /// The places that have had their turn: the number of the rollout, the region, and the value of the group.
+    /// Limit: as for `waves`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) begun: BTreeSet<(usize, Name, Option<Name>)>,
 }
 
 /// The part of a wave in one region, which must still settle, pass its check, or be confirmed.
@@ -81,6 +85,15 @@ impl Debts {
         self.waves.iter().filter(move |owed| owed.belongs_to(rollout, wave))
     }
 
+    /// Notes that a node of this wave has got one of its steps.
+    pub(crate) fn begin(&mut self, rollout: usize, wave: &Wave) {
+        self.begun.extend(places(rollout, wave));
+    }
+
+    pub(crate) fn has_begun(&self, rollout: usize, wave: &Wave) -> bool {
+        places(rollout, wave).all(|place| self.begun.contains(&place))
+    }
+
     /// Adds a debt, or its nodes to the debt of the same place.
     pub(crate) fn add(&mut self, mut new: OwedWave) {
         let is_same = |owed: &OwedWave| {
@@ -94,6 +107,11 @@ impl Debts {
         owed.needs_check |= new.needs_check;
         owed.needs_confirmation |= new.needs_confirmation;
     }
+}
+
+fn places(rollout: usize, wave: &Wave) -> impl Iterator<Item = (usize, Name, Option<Name>)> {
+    let value = wave.group.as_ref().and_then(|group| group.value.as_ref());
+    wave.regions.iter().map(move |region| (rollout, region.clone(), value.cloned()))
 }
 
 impl OwedWave {

@@ -80,9 +80,13 @@ impl Run {
         let Some(placed) = rolling.placed_wave() else { return };
         let mut nodes = rolling.batch.nodes.clone();
         nodes.retain(|node| reached.contains(node));
-        for owed in self.debts_of(&placed, &nodes) {
-            self.debts.add(owed);
+        let debts = self.debts_of(&placed, &nodes);
+        if !nodes.is_empty() {
+            let Wave { regions, group, .. } = placed.wave;
+            let place = Wave { regions: regions.clone(), group: group.clone(), nodes };
+            self.debts.begin(placed.number, &place);
         }
+        debts.into_iter().for_each(|owed| self.debts.add(owed));
     }
 
     /// Returns the nodes that an earlier run has changed in a wave, and that this run has for the check.

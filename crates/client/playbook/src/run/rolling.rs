@@ -290,17 +290,23 @@ impl Run {
 
     /// Moves the waves ahead that an earlier run has left in doubt. `number` is that of the rollout.
     fn reorder(&self, waves: &mut [Wave], rollout: &Rollout, number: usize) {
-        // Retried nodes show whether the cause is repaired. But they may have failed in another step, so they
-        // overtake no named region and no rack before the change has been tried in that region.
-        let is_canary = |wave: &Wave| {
-            wave.regions.iter().any(|region| {
-                (wave.group.is_some() || rollout.names_region(region))
-                    && !self.debts.tried.contains(&(number, region.clone()))
-            })
+        let is_untried = |region: &Name| {
+            let mut begun = self.debts.begun.iter();
+            rollout.names_region(region)
+                && !begun.any(|(it, name, _)| (*it, name) == (number, region))
         };
-        if let Some(up_to_canary) = waves.split_inclusive_mut(is_canary).next() {
-            let is_retried = |node: &Name| self.setup.retried.contains(node);
-            up_to_canary.sort_by_key(|wave| !wave.nodes.iter().any(is_retried));
+        let bars_way = |wave: &Wave| {
+            wave.regions.iter().any(is_untried)
+                || self.debts.of_wave(number, wave).any(|owed| owed.needs_confirmation)
+        };
+        // Retried nodes show whether the cause is repaired, so they come before late nodes. A wave that has never
+        // had its turn keeps its place, because its nodes have failed in another step.
+        let is_retried = |wave: &Wave| {
+            self.debts.has_begun(number, wave)
+                && wave.nodes.iter().any(|node| self.setup.retried.contains(node))
+        };
+        if let Some(movable) = waves.split_inclusive_mut(bars_way).next() {
+            movable.sort_by_key(|wave| !is_retried(wave));
         }
         // A wave that owes its check was changed before all others, whatever its place in `regions`.
         waves.sort_by_key(|wave| {

@@ -37,6 +37,11 @@ fn rerun(
     world
 }
 
+#[track_caller]
+fn assert_owes_nothing(debts: &Debts) {
+    assert!(debts.waves.is_empty() && debts.final_steps.steps.is_empty(), "{debts:?}");
+}
+
 fn debts_after_stop(rollout: &str, event: usize) -> Debts {
     let mut first = world(rollout);
     first.stop_at = Some(event);
@@ -57,7 +62,7 @@ fn next_run_waits_for_the_rest_of_settle_with_or_without_a_check() {
 
         let rest = News::Pause { what: "settling".into(), lasts: Duration::from_secs(15) };
         assert_eq!(second.news.get(1), Some(&rest), "{:?}", second.news);
-        assert_eq!(second.replayed().debts(), Debts::default());
+        assert_owes_nothing(&second.replayed().debts());
     }
 }
 
@@ -84,7 +89,7 @@ fn declined_confirmation_is_asked_again_but_its_check_is_not_repeated() {
 
     assert_eq!(second.confirms, ["ap completed, continue"]);
     assert_eq!(steps(&second), ["roll / change eu00", "check eu / probe eu00"]);
-    assert_eq!(second.replayed().debts(), Debts::default());
+    assert_owes_nothing(&second.replayed().debts());
 }
 
 #[test]

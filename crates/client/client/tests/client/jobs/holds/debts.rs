@@ -288,18 +288,23 @@ async fn node_that_has_failed_before_the_rollout_does_not_overtake_the_canary() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn node_that_has_failed_in_a_hook_does_not_overtake_the_canary() {
-    let (site, _us) = Site::with_log(&NODES).await;
-    let hook = NODE_CHECK.replace("probe,", "after, on: fleet,");
-    let steps = format!("{FINAL}, {}]\nalways: [{hook}", rollout(NODE_CHECK));
-    let line = site.playbook("{}", &steps) + " --job x";
-    ["final", "us"].iter().for_each(|what| site.set_failing(what, true));
-    assert_eq!(site.run(&line, &[]).await.code(), 2);
-    ["final", "us"].iter().for_each(|what| site.set_failing(what, false));
-    site.jobs("retry x").await;
+async fn node_that_has_failed_in_a_hook_overtakes_no_wave() {
+    for regions in ["[eu, us]", "[rest, us]"] {
+        let (site, _us) = Site::with_log(&NODES).await;
+        let hook = NODE_CHECK.replace("probe,", "after, on: fleet,");
+        let steps = format!(
+            "{FINAL}, {}]\nalways: [{hook}",
+            rollout(NODE_CHECK).replace("[eu, us]", regions)
+        );
+        let line = site.playbook("{}", &steps) + " --job x";
+        ["final", "us"].iter().for_each(|what| site.set_failing(what, true));
+        assert_eq!(site.run(&line, &[]).await.code(), 2);
+        ["final", "us"].iter().for_each(|what| site.set_failing(what, false));
+        site.jobs("retry x").await;
 
-    assert_ends(&site.run(&line, &[]).await, 0, "was finished");
+        assert_ends(&site.run(&line, &[]).await, 0, "was finished");
 
-    let changes = site.take_log().into_iter().filter(|line| line.starts_with("change"));
-    assert_eq!(Vec::from_iter(changes), ["change a", "change b", "change c.far.us"]);
+        let changes = site.take_log().into_iter().filter(|line| line.starts_with("change"));
+        assert_eq!(Vec::from_iter(changes), ["change a", "change b", "change c.far.us"]);
+    }
 }
