@@ -91,7 +91,7 @@ impl Debts {
     }
 
     pub(crate) fn has_begun(&self, rollout: usize, wave: &Wave) -> bool {
-        places(rollout, wave).all(|place| self.begun.contains(&place))
+        places(rollout, wave).any(|place| self.begun.contains(&place))
     }
 
     /// Adds a debt, or its nodes to the debt of the same place.

@@ -290,20 +290,22 @@ impl Run {
 
     /// Moves the waves ahead that an earlier run has left in doubt. `number` is that of the rollout.
     fn reorder(&self, waves: &mut [Wave], rollout: &Rollout, number: usize) {
-        let is_untried = |region: &Name| {
-            let mut begun = self.debts.begun.iter();
-            rollout.names_region(region)
-                && !begun.any(|(it, name, _)| (*it, name) == (number, region))
-        };
-        let bars_way = |wave: &Wave| {
-            wave.regions.iter().any(is_untried)
-                || self.debts.of_wave(number, wave).any(|owed| owed.needs_confirmation)
-        };
         // Retried nodes show whether the cause is repaired, so they come before late nodes. A wave that has never
         // had its turn keeps its place, because its nodes have failed in another step.
         let is_retried = |wave: &Wave| {
             self.debts.has_begun(number, wave)
                 && wave.nodes.iter().any(|node| self.setup.retried.contains(node))
+        };
+        let retried_waves = waves.iter().filter(|wave| is_retried(wave));
+        let own_regions: Vec<_> = retried_waves.flat_map(|wave| wave.regions.clone()).collect();
+        let is_canary = |region: &Name| {
+            rollout.names_region(region)
+                && !own_regions.contains(region)
+                && !self.debts.tried.contains(&(number, region.clone()))
+        };
+        let bars_way = |wave: &Wave| {
+            wave.regions.iter().any(is_canary)
+                || self.debts.of_wave(number, wave).any(|owed| owed.needs_confirmation)
         };
         if let Some(movable) = waves.split_inclusive_mut(bars_way).next() {
             movable.sort_by_key(|wave| !is_retried(wave));

@@ -308,3 +308,24 @@ async fn node_that_has_failed_in_a_hook_overtakes_no_wave() {
         assert_eq!(Vec::from_iter(changes), ["change a", "change b", "change c.far.us"]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn retried_node_does_not_overtake_a_canary_that_has_only_failed() {
+    let (site, _us) = Site::with_log(&NODES).await;
+    let line = site.playbook("{}", &rollout(NODE_CHECK)) + " --job x";
+    let set_broken = |node, is_broken| machines::with(node, |it| it.is_broken = is_broken);
+    site.set_power("b", false);
+    set_broken("a", true);
+    set_broken("c.far.us", true);
+    assert_eq!(site.run(&line, &[]).await.code(), 2);
+    site.jobs("dismiss x a").await;
+    site.jobs("retry x").await;
+    assert_eq!(site.run(&format!("{line} --allow-missing-regions eu"), &[]).await.code(), 2);
+    site.set_power("b", true);
+    set_broken("c.far.us", false);
+    site.jobs("retry x").await;
+
+    assert_ends(&site.run(&line, &[]).await, 0, "was finished");
+
+    assert_eq!(site.take_log(), ["change b", "check b", "change c.far.us", "check c.far.us"]);
+}
