@@ -14,6 +14,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Fleet, Group, Name, Wave};
 
+/// The number of a rollout, a region, and the value of a group in that region.
+type Place = (usize, Name, Option<Name>);
+
 /// The debts of a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Debts {
@@ -24,10 +27,9 @@ pub struct Debts {
     /// The named regions in which a node has come through its wave, each after the number of its rollout. Later
     /// runs may pass them, even if that node is not done yet.
     pub(crate) tried: BTreeSet<(usize, Name)>,
-    /// The places that have had their turn: the number of the rollout, the region, and the value of the group.
-    /// Limit: as for `waves`.
+    /// The places whose waves have begun. Limit: as for `waves`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) begun: BTreeSet<(usize, Name, Option<Name>)>,
+    pub(crate) begun: BTreeSet<Place>,
 }
 
 /// The part of a wave in one region, which must still settle, pass its check, or be confirmed.
@@ -85,11 +87,7 @@ impl Debts {
         self.waves.iter().filter(move |owed| owed.belongs_to(rollout, wave))
     }
 
-    /// Notes that a node of this wave has got one of its steps.
-    pub(crate) fn begin(&mut self, rollout: usize, wave: &Wave) {
-        self.begun.extend(places(rollout, wave));
-    }
-
+    /// Returns true if a node of this wave has got one of its steps, in this run or an earlier one.
     pub(crate) fn has_begun(&self, rollout: usize, wave: &Wave) -> bool {
         places(rollout, wave).any(|place| self.begun.contains(&place))
     }
@@ -109,7 +107,8 @@ impl Debts {
     }
 }
 
-fn places(rollout: usize, wave: &Wave) -> impl Iterator<Item = (usize, Name, Option<Name>)> {
+/// Returns the place of a wave in each of its regions.
+pub(crate) fn places(rollout: usize, wave: &Wave) -> impl Iterator<Item = Place> {
     let value = wave.group.as_ref().and_then(|group| group.value.as_ref());
     wave.regions.iter().map(move |region| (rollout, region.clone(), value.cloned()))
 }

@@ -80,13 +80,14 @@ impl Run {
         let Some(placed) = rolling.placed_wave() else { return };
         let mut nodes = rolling.batch.nodes.clone();
         nodes.retain(|node| reached.contains(node));
-        let debts = self.debts_of(&placed, &nodes);
-        if !nodes.is_empty() {
-            let Wave { regions, group, .. } = placed.wave;
-            let place = Wave { regions: regions.clone(), group: group.clone(), nodes };
-            self.debts.begin(placed.number, &place);
+        if nodes.is_empty() {
+            return;
         }
-        debts.into_iter().for_each(|owed| self.debts.add(owed));
+        let begun: Vec<_> = crate::debts::places(placed.number, placed.wave).collect();
+        for owed in self.debts_of(&placed, &nodes) {
+            self.debts.add(owed);
+        }
+        self.debts.begun.extend(begun);
     }
 
     /// Returns the nodes that an earlier run has changed in a wave, and that this run has for the check.

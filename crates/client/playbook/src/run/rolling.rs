@@ -288,7 +288,7 @@ impl Run {
         self.stack.push(Frame::Rolling(rolling));
     }
 
-    /// Moves the waves ahead that an earlier run has left in doubt. `number` is that of the rollout.
+    /// Puts the waves that owe a check first, and then those with retried nodes. `number` is that of the rollout.
     fn reorder(&self, waves: &mut [Wave], rollout: &Rollout, number: usize) {
         // Retried nodes show whether the cause is repaired, so they come before late nodes. A wave that has never
         // had its turn keeps its place, because its nodes have failed in another step.
@@ -303,6 +303,7 @@ impl Run {
                 && !own_regions.contains(region)
                 && !self.debts.tried.contains(&(number, region.clone()))
         };
+        // Retried nodes overtake neither a canary nor a confirmation.
         let bars_way = |wave: &Wave| {
             wave.regions.iter().any(is_canary)
                 || self.debts.of_wave(number, wave).any(|owed| owed.needs_confirmation)
