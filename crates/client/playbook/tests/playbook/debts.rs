@@ -37,9 +37,12 @@ fn rerun(
     world
 }
 
+/// Asserts that nothing is stored except the waves that have begun.
 #[track_caller]
 fn assert_owes_nothing(debts: &Debts) {
-    assert!(debts.waves.is_empty() && debts.final_steps.steps.is_empty(), "{debts:?}");
+    let mut stored = serde_json::to_value(debts).unwrap();
+    stored.as_object_mut().unwrap().remove("begun");
+    assert_eq!(stored, serde_json::to_value(Debts::default()).unwrap());
 }
 
 fn debts_after_stop(rollout: &str, event: usize) -> Debts {

@@ -270,6 +270,13 @@ async fn retried_node_comes_before_a_late_node_of_an_earlier_wave_or_of_its_step
     }
 }
 
+async fn assert_retry_changes_eu_first(site: &Site, line: &str) {
+    site.jobs("retry x").await;
+    assert_ends(&site.run(line, &[]).await, 0, "was finished");
+    let changes = site.take_log().into_iter().filter(|line| line.starts_with("change"));
+    assert_eq!(Vec::from_iter(changes), ["change a", "change b", "change c.far.us"]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn node_that_has_failed_before_the_rollout_does_not_overtake_the_canary() {
     let (site, _us) = Site::with_log(&NODES).await;
@@ -279,12 +286,8 @@ async fn node_that_has_failed_before_the_rollout_does_not_overtake_the_canary() 
     site.set_failing("us", true);
     assert_eq!(site.run(&line, &[]).await.code(), 2);
     site.set_failing("us", false);
-    site.jobs("retry x").await;
 
-    assert_ends(&site.run(&line, &[]).await, 0, "was finished");
-
-    let changes = site.take_log().into_iter().filter(|line| line.starts_with("change"));
-    assert_eq!(Vec::from_iter(changes), ["change a", "change b", "change c.far.us"]);
+    assert_retry_changes_eu_first(&site, &line).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -300,12 +303,8 @@ async fn node_that_has_failed_in_a_hook_overtakes_no_wave() {
         ["final", "us"].iter().for_each(|what| site.set_failing(what, true));
         assert_eq!(site.run(&line, &[]).await.code(), 2);
         ["final", "us"].iter().for_each(|what| site.set_failing(what, false));
-        site.jobs("retry x").await;
 
-        assert_ends(&site.run(&line, &[]).await, 0, "was finished");
-
-        let changes = site.take_log().into_iter().filter(|line| line.starts_with("change"));
-        assert_eq!(Vec::from_iter(changes), ["change a", "change b", "change c.far.us"]);
+        assert_retry_changes_eu_first(&site, &line).await;
     }
 }
 
