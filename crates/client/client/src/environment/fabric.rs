@@ -27,7 +27,7 @@ pub trait Fabric: Debug + Send + Sync {
     }
 
     /// Returns true if, by the last answer, the gateways of the client's region answer questions on
-    /// their broker, and false if one is too old or is denied that. `None` if it is not known.
+    /// their broker, and false if one is denied that. `None` if it is not known.
     fn answers_clients(&self) -> Option<bool> {
         None
     }

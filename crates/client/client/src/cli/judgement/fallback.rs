@@ -1,5 +1,5 @@
 //! The verdict of a command if no gateway answers on the broker. There may be none, all may be dead,
-//! or they may be too old to answer. A gateway's admin API can then predict from its routes.
+//! or the broker may deny them the subject. A gateway's admin API can then predict from its routes.
 
 use antiphon_reach::{INTERRUPTED, Prediction};
 use antiphon_wire::reach::{REPLY_PREFIX, SUBJECT};
@@ -116,7 +116,7 @@ fn why_unexpected(
     let files: Vec<_> = entries.iter().map(|file| file.display().to_string()).collect();
     (!files.is_empty()).then(|| {
         format!(
-            "although one did before; if Antiphon was uninstalled or downgraded, forget it with: rm {}",
+            "although one did before; if Antiphon was uninstalled, forget it with: rm {}",
             shlex::try_join(files.iter().map(String::as_str)).unwrap_or_default()
         )
     })
