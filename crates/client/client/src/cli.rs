@@ -50,15 +50,14 @@ pub use playbook::{
 };
 pub(crate) use req::BatchArgs;
 pub use req::{AgentHelp, ReqArgs};
+pub use session::Session;
 pub(crate) use tasks::TaskSourceArgs;
 pub use tasks::{TaskDocument, TasksCommand, TasksDocument};
 
 use antiphon_errors::Exit;
 use antiphon_wire::Filter;
 
-use self::error::public_result;
 use self::piped::Effect;
-use self::session::Session;
 use crate::cli::console::Console;
 use crate::config::Profile;
 use crate::connection::client::Client;

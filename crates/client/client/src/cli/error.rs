@@ -2,8 +2,6 @@
 
 use std::io;
 
-use antiphon_errors::Exit;
-
 use crate::config::ConfigError;
 use crate::connection::client::ExchangeError;
 use crate::connection::connect::ConnectError;
@@ -60,10 +58,6 @@ pub enum CommandError {
     /// The stored job of `--job` or `--except` cannot be used.
     #[error(transparent)]
     Job(#[from] JobError),
-    /// Nothing has failed, but `--strict` or `--job` finds that nodes may have been missed. The command
-    /// has printed its results, and what is left.
-    #[error("nodes may have been missed")]
-    Unfinished,
     /// Discovery failed.
     #[error(transparent)]
     Discovery(#[from] DiscoveryError),
@@ -195,17 +189,15 @@ impl From<FilterError> for CommandError {
 }
 
 impl CommandError {
-    /// Returns the exit code: that of the verdict, or 1 for [`Self::Unfinished`].
+    /// Returns the exit code.
     pub fn code(&self) -> u8 {
-        if matches!(self, Self::Unfinished) { Exit::Warning.code() } else { self.verdict().code() }
+        self.verdict().code()
     }
 
     /// Returns the verdict.
     pub(crate) fn verdict(&self) -> Verdict {
         match self {
-            Self::Job(JobError::InUse { .. } | JobError::StillActing { .. }) | Self::Unfinished => {
-                Verdict::Partial
-            }
+            Self::Job(JobError::InUse { .. } | JobError::StillActing { .. }) => Verdict::Partial,
             Self::Job(JobError::NoSuccess { .. }) => Verdict::Nobody,
             Self::Config(_)
             | Self::Job(_)
@@ -281,17 +273,6 @@ impl CommandError {
     /// Returns true if the program that reads the results has closed the pipe, which needs no message.
     pub(super) fn is_quiet(&self) -> bool {
         matches!(self, Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
-    }
-}
-
-/// Returns the exit code of a command as public functions do. [`Verdict`] has no variant for exit code 1.
-pub(super) fn public_result(exit: Exit) -> Result<Verdict, CommandError> {
-    match exit {
-        Exit::Good => Ok(Verdict::Good),
-        Exit::Warning => Err(CommandError::Unfinished),
-        Exit::Problem => Ok(Verdict::Partial),
-        Exit::Unanswered => Ok(Verdict::Nobody),
-        Exit::Usage => Ok(Verdict::Usage),
     }
 }
 

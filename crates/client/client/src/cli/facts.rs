@@ -11,12 +11,11 @@ use super::options::{GroupArgs, ReachArgs};
 use super::progress::call_with_bar;
 use super::view::{Fleet, Replies, View, mention_failures, verdict};
 use super::{
-    CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude, prepare,
-    public_result, with_client,
+    CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, conclude, prepare,
+    with_client,
 };
 use crate::cli::console::Console;
 use crate::cli::session::Session;
-use crate::connection::client::Client;
 use crate::environment::Environment;
 use crate::environment::options::Options;
 use crate::replies::results::Results;
@@ -78,16 +77,8 @@ impl FactsArgs {
         with_client(&self.connect, console, environment, work).await
     }
 
-    /// Runs the command with an existing client.
-    pub async fn facts(
-        &self,
-        client: &mut Client,
-        console: &mut Console,
-    ) -> Result<Verdict, CommandError> {
-        public_result(self.in_session(&mut Session::new(client, console)).await?)
-    }
-
-    async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
+    /// Runs the command with a connected client.
+    pub async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
         let view = View::of_fact(&self.grouping, self.format, &self.fact)?;
         session.prints_table = self.grouping.is_grouped();
         let (results, found) = self.gather(session).await?;

@@ -15,10 +15,11 @@ use super::region::{self, LOCAL};
 use super::session::Session;
 use super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude, connected,
-    end, job, prepare, profile, public_result, with_client,
+    end, job, prepare, profile, with_client,
 };
 use crate::cli::console::Console;
-use crate::connection::client::Client;
+use crate::config::Config;
+use crate::config::sources::SourceSettings;
 use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::environment::options::Options;
@@ -59,6 +60,13 @@ pub struct FindArgs {
     except: ExceptArgs,
 }
 
+/// A search, checked as far as possible without a broker.
+pub struct Search {
+    wanted: Wanted,
+    open: OpenJob,
+    method: DiscoveryMethod,
+}
+
 /// Returns the parser for output formats: the usual ones, and an inventory for OpenBolt.
 fn formats() -> impl TypedValueParser<Value = Format> {
     let usual = Format::value_variants().iter().filter_map(ValueEnum::to_possible_value);
@@ -97,35 +105,46 @@ impl FindArgs {
         environment: &Environment,
     ) -> Result<Exit, CommandError> {
         let profile = profile(&self.connect, console, environment)?;
-        let wanted = self.filter.wanted(AGENT, &profile.config)?;
-        let open = job::open_for_search(Some(&JobSettings::of(environment)), console)?;
-        let method =
-            self.discovery.choose_method(&profile.config, &profile.sources, &wanted, console)?;
-        let found = if method.asks_nodes(&wanted) || environment.options.strict {
+        let settings = JobSettings::of(environment);
+        let search = self.plan(&profile.config, &profile.sources, Some(&settings), console)?;
+        if search.method.asks_nodes(&search.wanted) || environment.options.strict {
             let mut client = connected(profile, &self.connect, console, environment).await?;
-            let found = self.search(method, &wanted, &mut Session::new(&mut client, console)).await;
+            let result = self.in_session(search, &mut Session::new(&mut client, console)).await;
             client.close().await;
-            found
-        } else {
-            if !self.connect.federations.is_empty() {
-                console.warn("no discovery is sent, so the list may have nodes outside --federations; use --dm broadcast");
-            }
-            let allowed =
-                [profile.allow_missing_regions, environment.options.allow_missing_regions.clone()];
-            method.look_up(&wanted, &allowed.concat(), console).await
-        };
-        self.print(found?, open, console)
+            return result;
+        }
+        if !self.connect.federations.is_empty() {
+            console.warn("no discovery is sent, so the list may have nodes outside --federations; use --dm broadcast");
+        }
+        let allowed =
+            [profile.allow_missing_regions, environment.options.allow_missing_regions.clone()];
+        let found = search.method.look_up(&search.wanted, &allowed.concat(), console).await?;
+        self.print(found, search.open, console)
     }
 
-    async fn search(
+    /// Decides which nodes to search for, and how.
+    pub fn plan(
         &self,
-        method: DiscoveryMethod,
-        wanted: &Wanted,
+        config: &Config,
+        sources: &SourceSettings,
+        settings: Option<&JobSettings>,
+        console: &mut Console,
+    ) -> Result<Search, CommandError> {
+        let wanted = self.filter.wanted(AGENT, config)?;
+        let open = job::open_for_search(settings, console)?;
+        let method = self.discovery.choose_method(config, sources, &wanted, console)?;
+        Ok(Search { wanted, open, method })
+    }
+
+    /// Finds the nodes with a connected client, and prints them.
+    pub async fn in_session(
+        &self,
+        Search { wanted, open, method }: Search,
         session: &mut Session<'_>,
-    ) -> Result<Found, CommandError> {
-        let mut found = self.discovery.follow(method, wanted, session).await?;
-        found.miss_silent(self.discovery.purpose(session.client, wanted), session).await?;
-        Ok(found)
+    ) -> Result<Exit, CommandError> {
+        let mut found = self.discovery.follow(method, &wanted, session).await?;
+        found.miss_silent(self.discovery.purpose(session.client, &wanted), session).await?;
+        self.print(found, open, session.console)
     }
 
     /// Returns true if the output is an inventory for OpenBolt.
@@ -133,18 +152,9 @@ impl FindArgs {
         self.format.output == Format::Bolt && !self.format.json
     }
 
-    /// Prints an inventory for OpenBolt with an existing client. The regions of the nodes are known
+    /// Prints an inventory for OpenBolt with a connected client. The regions of the nodes are known
     /// from their answers, so nodes of a list that do not answer are left out.
-    pub async fn inventory(
-        &self,
-        client: &mut Client,
-        console: &mut Console,
-        environment: &Environment,
-    ) -> Result<Verdict, CommandError> {
-        public_result(self.print_inventory(&mut Session::new(client, console), environment).await?)
-    }
-
-    async fn print_inventory(
+    pub async fn print_inventory(
         &self,
         session: &mut Session<'_>,
         environment: &Environment,
@@ -179,20 +189,6 @@ impl FindArgs {
         let reason = "which OpenBolt would not take for the name of a node";
         let verdict = leave_out(&groups.left_out, reason, verdict, console);
         end_search((!has_none).then_some(verdict), found, &open.job, console)
-    }
-
-    /// Runs the command with an existing client.
-    pub async fn find(
-        &self,
-        client: &mut Client,
-        console: &mut Console,
-    ) -> Result<Verdict, CommandError> {
-        let wanted = self.filter.wanted(AGENT, &client.config)?;
-        let open = job::open_for_search(client.job_settings.as_ref(), console)?;
-        let method =
-            self.discovery.choose_method(&client.config, &client.sources, &wanted, console)?;
-        let found = self.search(method, &wanted, &mut Session::new(client, console)).await?;
-        public_result(self.print(found, open, console)?)
     }
 
     fn print(

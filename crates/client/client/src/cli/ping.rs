@@ -15,11 +15,10 @@ use super::names::plain_names;
 use super::options::{ReachArgs, seconds};
 use super::{
     CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, Verdict, conclude, end,
-    public_result, with_client,
+    with_client,
 };
 use crate::cli::console::Console;
 use crate::cli::session::Session;
-use crate::connection::client::Client;
 use crate::discovery::{Continue, Pong};
 use crate::environment::Environment;
 use crate::environment::fabric::{Missing, MissingRegion};
@@ -84,44 +83,44 @@ impl PingArgs {
         }
         self.filter.warn_of_empty_condition(console);
         let work = async |session: &mut Session<'_>| {
-            let (outcome, reach) = self.collect_all(session, start).await?;
-            let Session { client, console, .. } = session;
-            let asked_all = self.expect.is_none()
-                && !client.stop.is_cancelled()
-                && client.config.federations.is_empty()
-                && self.filter.filter(None)?.is_empty();
-            if outcome.answers.is_empty() || !asked_all {
-                return self.conclude(&outcome, &reach.shortfall, &[], console);
-            }
-            let region = |answer: &PingAnswer| client.region(&answer.sender).map(str::to_owned);
-            let senders = outcome.answers.iter().map(region).collect();
-            let collective = client.config.collective(self.filter.target.as_deref())?;
-            // Gateways that answer on the broker report which regions have nodes.
-            let mut expected =
-                if reach.is_predicted { expected.await } else { ExpectedRegions::default() };
-            let own = self.connect.configured_region(&client.config, environment);
-            expected.nearest = own.ok().flatten().unwrap_or(expected.nearest);
-            let silent = expected.missing(&collective, &senders);
-            let exit = self.conclude(&outcome, &reach.shortfall, &silent, console)?;
-            // The lines of `--strict` have explained this exit code.
-            if exit == Exit::Warning {
-                return Ok(exit);
-            }
-            advise_on_silent_regions(&with_silent(&reach.shortfall, &silent), console);
-            Ok(exit)
+            self.in_session(session, environment, start, expected).await
         };
         with_client(&self.connect, console, environment, work).await
     }
 
-    /// Runs the command with an existing client. `start` is the time at which the command began.
-    pub async fn ping(
+    /// Runs the command with a connected client. `start` is the time at which the command began.
+    pub async fn in_session(
         &self,
-        client: &mut Client,
-        console: &mut Console,
+        session: &mut Session<'_>,
+        environment: &Environment,
         start: Instant,
-    ) -> Result<Verdict, CommandError> {
-        let (outcome, reach) = self.collect_all(&mut Session::new(client, console), start).await?;
-        public_result(self.conclude(&outcome, &reach.shortfall, &[], console)?)
+        expected: impl Future<Output = ExpectedRegions>,
+    ) -> Result<Exit, CommandError> {
+        let (outcome, reach) = self.collect_all(session, start).await?;
+        let Session { client, console, .. } = session;
+        let asked_all = self.expect.is_none()
+            && !client.stop.is_cancelled()
+            && client.config.federations.is_empty()
+            && self.filter.filter(None)?.is_empty();
+        if outcome.answers.is_empty() || !asked_all {
+            return self.conclude(&outcome, &reach.shortfall, &[], console);
+        }
+        let region = |answer: &PingAnswer| client.region(&answer.sender).map(str::to_owned);
+        let senders = outcome.answers.iter().map(region).collect();
+        let collective = client.config.collective(self.filter.target.as_deref())?;
+        // Gateways that answer on the broker report which regions have nodes.
+        let mut expected =
+            if reach.is_predicted { expected.await } else { ExpectedRegions::default() };
+        let own = self.connect.configured_region(&client.config, environment);
+        expected.nearest = own.ok().flatten().unwrap_or(expected.nearest);
+        let silent = expected.missing(&collective, &senders);
+        let exit = self.conclude(&outcome, &reach.shortfall, &silent, console)?;
+        // The lines of `--strict` have explained this exit code.
+        if exit == Exit::Warning {
+            return Ok(exit);
+        }
+        advise_on_silent_regions(&with_silent(&reach.shortfall, &silent), console);
+        Ok(exit)
     }
 
     /// Pings the nodes, and finds out which regions were not reached, unless all nodes that the user

@@ -22,8 +22,8 @@ use super::options::{GroupArgs, RunJobArgs, duration, seconds};
 use super::piped::refuse_list;
 use super::session::Session;
 use super::{
-    CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
-    prepare_action, public_result, with_client,
+    CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, conclude, prepare_action,
+    with_client,
 };
 use crate::cli::console::Console;
 use crate::config::Config;
@@ -174,16 +174,8 @@ impl ReqArgs {
         with_client(&self.connect, console, environment, work).await
     }
 
-    /// Runs the command with an existing client.
-    pub async fn req(
-        &self,
-        client: &mut Client,
-        console: &mut Console,
-    ) -> Result<Verdict, CommandError> {
-        public_result(self.in_session(&mut Session::new(client, console)).await?)
-    }
-
-    async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
+    /// Runs the command with a connected client.
+    pub async fn in_session(&self, session: &mut Session<'_>) -> Result<Exit, CommandError> {
         let plan = self.checked(
             &session.client.config,
             session.client.job_settings.as_ref(),

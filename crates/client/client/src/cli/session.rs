@@ -10,7 +10,7 @@ use crate::report::render::{Layout, wording_of_message};
 use crate::text::clean_line;
 
 /// The means by which a command asks nodes, and talks to its user.
-pub(super) struct Session<'a> {
+pub struct Session<'a> {
     pub(super) client: &'a mut Client,
     pub(super) console: &'a mut Console,
     /// The regions that may be missing, because a person has dismissed them from the command's job.
@@ -26,7 +26,8 @@ pub(super) struct Session<'a> {
 }
 
 impl<'a> Session<'a> {
-    pub(super) fn new(client: &'a mut Client, console: &'a mut Console) -> Self {
+    /// Begins a command.
+    pub fn new(client: &'a mut Client, console: &'a mut Console) -> Self {
         Self {
             client,
             console,

@@ -30,7 +30,7 @@ pub struct Client {
     /// The configuration.
     pub config: Config,
     /// The sources in which nodes can be found without asking them.
-    pub(crate) sources: SourceSettings,
+    pub sources: SourceSettings,
     pub(crate) fabric: Option<Arc<dyn Fabric>>,
     /// The client's own region, if it has a fabric and its configuration names the region.
     pub(crate) own_region: Option<String>,
@@ -39,7 +39,7 @@ pub struct Client {
     /// True if the gateways were asked about a request, even if none has answered.
     pub(crate) has_asked_gateways: bool,
     /// `None` if commands neither leave out nodes nor store those that they have asked.
-    pub(crate) job_settings: Option<JobSettings>,
+    pub job_settings: Option<JobSettings>,
     pub(crate) stores_unnamed_jobs: bool,
     /// The batch size that the configuration sets for `mco`.
     pub(crate) ignored_batch_size: Option<u64>,

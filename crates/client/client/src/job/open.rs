@@ -27,7 +27,7 @@ const LIFETIME_DEFAULT: Duration = Duration::from_secs(7 * 86_400);
 
 /// The settings of a command for its job.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct JobSettings {
+pub struct JobSettings {
     /// The words of the command line after the program's name. Empty if they are not known.
     pub(crate) arguments: Vec<String>,
     /// The environment, with the options of the command.

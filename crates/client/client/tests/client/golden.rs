@@ -3,7 +3,9 @@
 
 use std::fmt::Write as _;
 
-use antiphon_client::report::render::{Show, Style, footer, replies, results_json, summaries};
+use antiphon_client::report::render::{
+    Additions, Show, Style, footer, replies, results_document, summaries,
+};
 use antiphon_client::request::ddl::find;
 use antiphon_client::{Results, RpcReply, Signer, Stats};
 use antiphon_wire::{NewSecureRequest, Transport};
@@ -65,7 +67,8 @@ fn recorded_replies_as_json_have_choria_s_shape() {
     let messages = transports("v1-rpc-replies.json");
     let (mut results, action) = results(&messages[10], &messages[11]);
     results.stats.start = std::time::UNIX_EPOCH;
-    compare("v1-get-fact.json", &results_json(&results, &action));
+    let document = results_document(&results, &action, Additions::default());
+    compare("v1-get-fact.json", &antiphon_output::document::json(&document, 3));
 }
 
 fn results(

@@ -12,12 +12,13 @@ use antiphon_broker::{
     Broker, BrokerCommand, BrokerEvent, MemoryBroker, Publication, SubscriptionId,
 };
 use antiphon_client::cli::{
-    CommandError, FactsArgs, FindArgs, JobsArgs, PingArgs, PlaybookCommand, ReqArgs, TasksCommand,
-    Verdict,
+    CommandError, ExpectedRegions, FactsArgs, FindArgs, JobsArgs, PingArgs, PlaybookCommand,
+    ReqArgs, Session, TasksCommand, Verdict,
 };
 use antiphon_client::config::{Config, Profile, Security};
 use antiphon_client::report::render::Style;
 use antiphon_client::{Client, Connection, Console, Environment, Options, Signer};
+use antiphon_errors::Exit;
 use antiphon_identity::v1::{CallerLists, SecureRequest, Verifier};
 use antiphon_identity::{TrustBundle, UnixTime};
 use antiphon_wire::{
@@ -157,7 +158,7 @@ impl Command {
 /// The result of a command, and its output.
 #[derive(Debug)]
 pub(crate) struct Ended {
-    pub(crate) result: Result<Verdict, CommandError>,
+    pub(crate) result: Result<Exit, CommandError>,
     pub(crate) out: String,
     pub(crate) err: String,
 }
@@ -165,7 +166,7 @@ pub(crate) struct Ended {
 impl Ended {
     pub(crate) fn code(&self) -> u8 {
         match &self.result {
-            Ok(verdict) => verdict.code(),
+            Ok(exit) => exit.code(),
             Err(error) => error.code(),
         }
     }
@@ -207,39 +208,59 @@ pub(crate) async fn run_command(
         stop: client.stop.clone(),
         owes_result: false,
     };
-    let result = match command {
-        Command::Ping(ping) => ping.ping(client, &mut console, tokio::time::Instant::now()).await,
-        Command::Find(find) if find.is_inventory() => {
-            find.inventory(client, &mut console, environment).await
-        }
-        Command::Find(find) => find.find(client, &mut console).await,
-        Command::Req(req) => req.req(client, &mut console).await,
-        Command::Facts(facts) => facts.facts(client, &mut console).await,
-        Command::Jobs(jobs) => jobs.jobs(&mut console, environment),
-        Command::Tasks(TasksCommand::Run(run)) => run.task(client, &mut console, environment).await,
-        Command::Tasks(TasksCommand::Status(status)) => {
-            status.status(client, &mut console, environment).await
-        }
-        Command::Tasks(other) => panic!("{other:?} asks no nodes"),
-        Command::Playbook(PlaybookCommand::Run(run)) => {
-            result_of(Box::pin(run.run_with(client, &mut console, environment)).await)
-        }
-        Command::Playbook(PlaybookCommand::Resume(resume)) => {
-            result_of(Box::pin(resume.run_with(client, &mut console, environment)).await)
-        }
-        Command::Playbook(PlaybookCommand::Undo(undo)) => {
-            result_of(Box::pin(undo.run_with(client, &mut console, environment)).await)
-        }
-        Command::Playbook(other) => result_of(other.run(&mut console, environment).await),
-    };
+    let result = execute(command, client, &mut console, environment).await;
     Ended { result, out: out.text(), err: err.text() }
 }
 
-/// Returns the result that has this exit code.
-fn result_of(code: ExitCode) -> Result<Verdict, CommandError> {
-    let verdicts = [Verdict::Good, Verdict::Partial, Verdict::Nobody, Verdict::Usage];
-    let verdict = verdicts.into_iter().find(|verdict| ExitCode::from(verdict.code()) == code);
-    verdict.ok_or(CommandError::Unfinished)
+/// Runs the part of a command that follows its connection.
+async fn execute(
+    command: Command,
+    client: &mut Client,
+    console: &mut Console,
+    environment: &Environment,
+) -> Result<Exit, CommandError> {
+    match command {
+        Command::Ping(ping) => {
+            let (start, expected) =
+                (tokio::time::Instant::now(), async { ExpectedRegions::default() });
+            ping.in_session(&mut Session::new(client, console), environment, start, expected).await
+        }
+        Command::Find(find) if find.is_inventory() => {
+            find.print_inventory(&mut Session::new(client, console), environment).await
+        }
+        Command::Find(find) => {
+            let search =
+                find.plan(&client.config, &client.sources, client.job_settings.as_ref(), console)?;
+            find.in_session(search, &mut Session::new(client, console)).await
+        }
+        Command::Req(req) => req.in_session(&mut Session::new(client, console)).await,
+        Command::Facts(facts) => facts.in_session(&mut Session::new(client, console)).await,
+        Command::Jobs(jobs) => jobs.jobs(console, environment).map(Verdict::exit),
+        Command::Tasks(TasksCommand::Run(run)) => {
+            let plan = run.plan(&client.config, console, environment).await?;
+            run.on_nodes(&plan, &mut Session::new(client, console)).await
+        }
+        Command::Tasks(TasksCommand::Status(status)) => {
+            status.in_session(&mut Session::new(client, console), environment).await
+        }
+        Command::Tasks(other) => panic!("{other:?} asks no nodes"),
+        Command::Playbook(playbook) => {
+            let code = match playbook {
+                PlaybookCommand::Run(run) => {
+                    Box::pin(run.run_with(client, console, environment)).await
+                }
+                PlaybookCommand::Resume(resume) => {
+                    Box::pin(resume.run_with(client, console, environment)).await
+                }
+                PlaybookCommand::Undo(undo) => {
+                    Box::pin(undo.run_with(client, console, environment)).await
+                }
+                other => other.run(console, environment).await,
+            };
+            let all = [Exit::Good, Exit::Warning, Exit::Problem, Exit::Unanswered, Exit::Usage];
+            Ok(all.into_iter().find(|exit| ExitCode::from(exit.code()) == code).unwrap())
+        }
+    }
 }
 
 /// Runs a command line with an existing client.

@@ -17,7 +17,7 @@ use super::super::job::{ChosenNodes, CommandSpecificSteps, JobRunPlan};
 use super::super::options::{GroupArgs, RunJobArgs, seconds};
 use super::super::{
     BatchArgs, CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
-    job, prepare_action, public_result, region, with_client,
+    job, prepare_action, region, with_client,
 };
 use super::TaskSourceArgs;
 use super::follow::{Bar, Display, report};
@@ -25,7 +25,6 @@ use crate::cli::console::Console;
 use crate::cli::session::Session;
 use crate::cli::view::{Fleet, Replies, View};
 use crate::config::Config;
-use crate::connection::client::Client;
 use crate::discovery::Wanted;
 use crate::environment::Environment;
 use crate::job::{Acting, Inputs as JobInputs, Job, Work};
@@ -87,7 +86,7 @@ pub struct RunArgs {
 }
 
 /// A task run, checked as far as possible without a broker.
-struct Plan {
+pub struct Plan {
     task: Task,
     inputs: Inputs,
     /// The inputs that the user has given, without sensitive ones.
@@ -168,18 +167,8 @@ impl RunArgs {
         with_client(&self.connect, console, environment, work).await
     }
 
-    /// Runs the command with an existing client.
-    pub async fn task(
-        &self,
-        client: &mut Client,
-        console: &mut Console,
-        environment: &Environment,
-    ) -> Result<Verdict, CommandError> {
-        let plan = self.plan(&client.config, console, environment).await?;
-        public_result(self.on_nodes(&plan, &mut Session::new(client, console)).await?)
-    }
-
-    async fn plan(
+    /// Looks up the task, and checks it against the options.
+    pub async fn plan(
         &self,
         config: &Config,
         console: &mut Console,
@@ -206,7 +195,12 @@ impl RunArgs {
         Ok(Plan { task, inputs, compared, limit: self.batch.limit()?, region, view })
     }
 
-    async fn on_nodes(&self, plan: &Plan, session: &mut Session<'_>) -> Result<Exit, CommandError> {
+    /// Runs the task with a connected client.
+    pub async fn on_nodes(
+        &self,
+        plan: &Plan,
+        session: &mut Session<'_>,
+    ) -> Result<Exit, CommandError> {
         let Plan { task, inputs, limit, .. } = plan;
         session.prints_table = self.grouping.is_grouped();
         let wanted = self.filter.wanted_for(AGENT, "run_no_wait", &session.client.config)?;

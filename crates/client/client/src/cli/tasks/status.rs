@@ -5,16 +5,12 @@ use std::process::ExitCode;
 use antiphon_errors::Exit;
 use clap::Args;
 
-use super::super::{
-    CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, public_result,
-    with_client,
-};
+use super::super::{CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, with_client};
 use super::follow::{Bar, Display, report};
 use crate::cli::console::Console;
 use crate::cli::options::ReachArgs;
 use crate::cli::region;
 use crate::cli::session::Session;
-use crate::connection::client::Client;
 use crate::environment::Environment;
 use crate::gateways::Guess;
 use crate::run::rpc::Recipients;
@@ -58,18 +54,9 @@ impl StatusArgs {
         with_client(&self.connect, console, environment, work).await
     }
 
-    /// Runs the command with an existing client. Nodes that do not know the task are left out of
+    /// Runs the command with a connected client. Nodes that do not know the task are left out of
     /// the report.
-    pub async fn status(
-        &self,
-        client: &mut Client,
-        console: &mut Console,
-        environment: &Environment,
-    ) -> Result<Verdict, CommandError> {
-        public_result(self.in_session(&mut Session::new(client, console), environment).await?)
-    }
-
-    async fn in_session(
+    pub async fn in_session(
         &self,
         session: &mut Session<'_>,
         environment: &Environment,

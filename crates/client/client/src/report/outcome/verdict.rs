@@ -23,7 +23,8 @@ impl Verdict {
         self.exit().code()
     }
 
-    pub(crate) fn exit(self) -> Exit {
+    /// Returns the same result among those of all commands.
+    pub fn exit(self) -> Exit {
         match self {
             Self::Good => Exit::Good,
             Self::Partial => Exit::Problem,

@@ -1,6 +1,5 @@
 //! The output of `antiphon req --json`, in Choria's format.
 
-use antiphon_output::document::json;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -12,7 +11,7 @@ use crate::request::ddl::Action;
 
 /// The parts of the document that Choria's format lacks.
 #[derive(Default)]
-pub(crate) struct Additions<'a> {
+pub struct Additions<'a> {
     /// The region of each reply. Empty if the document names no regions.
     pub(crate) regions: Vec<&'a str>,
     /// The conditions of `--show-if`, which mark a document that lacks some replies.
@@ -60,14 +59,9 @@ struct RequestStats<'a> {
     start_time_utc: String,
 }
 
-/// Returns the results as JSON: agent, action, replies, statistics (durations in nanoseconds) and
-/// summaries, indented by three spaces.
-pub fn results_json(results: &Results, action: &Action) -> String {
-    json(&results_document(results, action, Additions::default()), 3)
-}
-
-/// Returns the document that [`results_json`] writes.
-pub(crate) fn results_document<'a>(
+/// Returns the results as a document: agent, action, replies, statistics (durations in nanoseconds) and
+/// summaries.
+pub fn results_document<'a>(
     results: &'a Results,
     action: &'a Action,
     Additions { regions, show_if, context }: Additions<'a>,
