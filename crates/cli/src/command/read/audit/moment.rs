@@ -2,7 +2,7 @@
 
 use std::{str::FromStr, time::Duration};
 
-use jiff::{fmt::temporal::Pieces, tz::Offset};
+use jiff::{Timestamp, fmt::temporal::Pieces, tz::Offset};
 
 /// A time in the past: a date, or how long ago.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,11 +48,11 @@ fn parse_date(text: &str) -> Option<Duration> {
         return None;
     }
     let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
-    // A script may pass the last day of the year 9999 as an open end.
-    let Ok(at) = offset.to_timestamp(local) else {
-        return Some(Duration::from_secs(u32::MAX.into()));
-    };
-    Some(at.as_duration().try_into().unwrap_or_default())
+    let wall_clock = local.duration_since(Offset::UTC.to_datetime(Timestamp::UNIX_EPOCH));
+    let at =
+        Duration::try_from(wall_clock - offset.duration_since(Offset::UTC)).unwrap_or_default();
+    // A script may pass the last day of the year 9999 as an open end, which is too late to be printed.
+    Some(at.min(Duration::from_secs(u32::MAX.into())))
 }
 
 #[cfg(test)]
@@ -83,6 +83,7 @@ mod tests {
             assert!(read(&format!("2026-12-22T00:00:00{zone}")).is_err(), "{zone}");
         }
         assert!(read("9999-12-31").unwrap() > now.as_secs());
+        assert_eq!(read("-009999-01-01"), Ok(0));
         assert!(read("yesterday").is_err() && read("2026-13-01").is_err());
     }
 }
