@@ -120,7 +120,7 @@ pub struct ReachAnswer {
     /// The regions that should get the request, by name.
     pub regions: BTreeMap<String, RegionReport>,
     /// The regions whose nodes hear a search without a gateway, if this one only observes the collective.
-    /// They are not among the `regions`, because clients up to 0.7.0 would then make cron send mail.
+    /// They are not among the `regions`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub observed_regions: BTreeMap<String, RegionReport>,
     /// The other regions that the gateway knows.
@@ -163,7 +163,7 @@ pub enum Unasked {
     /// The request is meant for it, but its gateways have stopped in order, and it is not expected back.
     /// Operators see it as lost until their adverts expire.
     Stopped,
-    /// A reason of a later release, or none from an earlier one.
+    /// A reason of a later release.
     #[serde(other)]
     Unknown,
 }

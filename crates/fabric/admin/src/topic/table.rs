@@ -87,7 +87,7 @@ macro_rules! topics {
 pub(super) use topics;
 
 pub(super) fn read<Q: Question>(body: &[u8]) -> serde_json::Result<Q> {
-    // Only a query without parameters can be read from `null`. Its body is ignored, because it
-    // may be an object with only the command's release.
+    // Only a query without parameters can be read from `null`. Its body is ignored, because commands of
+    // 0.11.0 send an object with their release.
     serde_json::from_slice(b"null").or_else(|_| serde_json::from_slice(body))
 }

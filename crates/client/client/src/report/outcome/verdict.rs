@@ -23,7 +23,7 @@ impl Verdict {
         self.exit().code()
     }
 
-    /// Returns the same result among those of all commands.
+    /// Converts it to the type that all commands share.
     pub fn exit(self) -> Exit {
         match self {
             Self::Good => Exit::Good,
