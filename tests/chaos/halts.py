@@ -14,17 +14,23 @@ USAGE_ERROR = 64
 class Halts:
     def __init__(self, site: Site, fleet: Fleet) -> None:
         self.site, self.fleet = site, fleet
-        # True for each caller that must be halted, and None while the outcome of the commands is open.
-        self.expected: dict[str, bool | None] = {}
-        # The regions that gave the orders since the last verification. No other may know these orders yet.
-        self.givers: dict[str, str] = {}
+        # For each caller, the halt of each region: True if it must be in force, and None while the outcome is open.
+        self.states: dict[str, dict[str, bool | None]] = collections.defaultdict(dict)
+        # The regions that gave the orders since the last verification, by caller and issuer. No other may know them yet.
+        self.givers: dict[tuple[str, str], str] = {}
         # The region that last halted each caller.
         self.issuers: dict[str, str] = {}
         self.misdated: set[str] = set()
         self.turns: dict[str, asyncio.Lock] = collections.defaultdict(asyncio.Lock)
 
-    async def order(self, gateway: str, caller: str, words: list[str], *, is_halted: bool) -> str:
-        """Runs `halt` or `resume`. Returns the error, if there is one."""
+    @property
+    def expected(self) -> dict[str, bool | None]:
+        """True for each caller that some region's halt must stop, and None while that is open."""
+        states = {caller: set(halts.values()) for caller, halts in self.states.items()}
+        return {caller: True if True in its else None if None in its else False for caller, its in states.items()}
+
+    async def order(self, gateway: str, caller: str, issuer: str, words: list[str], *, is_halted: bool) -> str:
+        """Runs `halt` or `resume` for the halt of the region `issuer`. Returns the error, if there is one."""
         async with self.turns[caller]:
             self.fleet.suspects.add(caller)
             self.fleet.halted_since.pop(caller, None)
@@ -35,23 +41,28 @@ class Halts:
             if self.site.offsets[gateway]:
                 self.misdated.add(caller)
             if output.code == 0:
-                self.expected[caller] = None if caller in self.misdated else is_halted
-                self.givers[caller] = region_of(gateway)
+                self.states[caller][issuer] = None if caller in self.misdated else is_halted
+                self.givers[caller, issuer] = region_of(gateway)
                 if words[0] == "halt":
-                    self.issuers[caller] = region_of(gateway)
+                    self.issuers[caller] = issuer
                 return ""
             if output.code != USAGE_ERROR and "cannot connect" not in output.err and "no such" not in output.err:
-                self.expected[caller] = None
+                self.states[caller][issuer] = None
             return f"{output.code} {output.err or output.out}"
 
     def on_state_lost(self, gateway: str) -> None:
         """Notes that orders may be gone which only this gateway knew."""
-        self.expected.update({caller: None for caller, region in self.givers.items() if region == region_of(gateway)})
+        for (caller, issuer), giver in self.givers.items():
+            if giver == region_of(gateway):
+                self.states[caller][issuer] = None
 
     def on_agreement(self, halted: set[str]) -> None:
         """Notes the callers that all gateways halt. From now on, none of their requests may cross."""
         self.givers.clear()
-        for caller, expected in self.expected.items():
-            self.expected[caller] = caller in halted if expected is None else expected
-            if self.expected[caller] and caller in halted:
+        for caller, states in self.states.items():
+            possible = [issuer for issuer, state in states.items() if state is not False]
+            # If the halts of several regions may stop a caller, it stays open which of them do.
+            if caller not in halted or len(possible) == 1:
+                states.update({issuer: caller in halted for issuer in possible if states[issuer] is None})
+            if possible and caller in halted:
                 self.fleet.halted_since.setdefault(caller, now() + 1)

@@ -124,12 +124,12 @@ class Steps:
 
     async def do_halt(self, gateway: str, caller: str, lasts: str = "30d") -> str:
         words = ["halt", "--reason", "chaos", *([] if lasts == "forever" else ["--for", lasts, "--shorten"])]
-        return await self.halts.order(gateway, caller, words, is_halted=lasts in ("30d", "forever"))
+        return await self.halts.order(gateway, caller, region_of(gateway), words, is_halted=lasts in ("30d", "forever"))
 
     async def do_lift(self, gateway: str, caller: str) -> str:
         issuer = self.halts.issuers.get(caller, region_of(gateway))
         words = ["resume"] if issuer == region_of(gateway) else ["resume", "--issued-by", issuer]
-        return await self.halts.order(gateway, caller, words, is_halted=False)
+        return await self.halts.order(gateway, caller, issuer, words, is_halted=False)
 
     async def do_region(self, gateway: str, change: str, region: str = "sa") -> str:
         if change == "remove":
