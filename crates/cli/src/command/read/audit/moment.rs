@@ -51,7 +51,7 @@ fn parse_date(text: &str) -> Option<Duration> {
     let wall_clock = local.duration_since(Offset::UTC.to_datetime(Timestamp::UNIX_EPOCH));
     let at =
         Duration::try_from(wall_clock - offset.duration_since(Offset::UTC)).unwrap_or_default();
-    // A script may pass the last day of the year 9999 as an open end, which is too late to be printed.
+    // A time before 1970 is the beginning of the log, and one after 2106, such as 9999-12-31, is an open end.
     Some(at.min(Duration::from_secs(u32::MAX.into())))
 }
 

@@ -23,7 +23,7 @@ impl Verdict {
         self.exit().code()
     }
 
-    /// Converts it to the type that all commands share.
+    /// Converts the verdict to the exit status that all commands share.
     pub fn exit(self) -> Exit {
         match self {
             Self::Good => Exit::Good,
