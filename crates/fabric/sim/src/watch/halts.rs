@@ -202,8 +202,11 @@ impl World {
     fn inspect_halt(&mut self, slot: Slot, position: usize, halt: &OrderEntry) {
         let Some(effect) = self.effect(slot, halt) else { return };
         let is_site = |region| self.watch().spokes.contains(region);
-        // A data centre follows a site only until it has learned the site's role.
-        let is_passing = is_site(&halt.region) && !is_site(&self.config(slot).region);
+        let ours = &self.config(slot).region;
+        // A data centre follows a site only until it has learned the site's role. So does another site
+        // that still takes itself for a data centre.
+        let acts_as_data_centre = !is_site(ours) || self.is_unaware_site(slot);
+        let is_passing = is_site(&halt.region) && halt.region != *ours && acts_as_data_centre;
         if !halt.order.is_forever()
             || is_passing
             || self.watch().halts.selective.contains(&slot)
