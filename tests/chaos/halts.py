@@ -16,7 +16,7 @@ class Halts:
         self.site, self.fleet = site, fleet
         # For each caller, the halt of each region: True if it must be in force, and None while the outcome is open.
         self.states: dict[str, dict[str, bool | None]] = collections.defaultdict(dict)
-        # The regions that gave the orders since the last verification, by caller and issuer. No other may know them yet.
+        # The regions that gave the orders since the last verification, by caller and issuer. No other may know them.
         self.givers: dict[tuple[str, str], str] = {}
         # The region that last halted each caller.
         self.issuers: dict[str, str] = {}
