@@ -244,23 +244,23 @@ async fn execute(
             status.in_session(&mut Session::new(client, console), environment).await
         }
         Command::Tasks(other) => panic!("{other:?} asks no nodes"),
-        Command::Playbook(playbook) => {
-            let code = match playbook {
-                PlaybookCommand::Run(run) => {
-                    Box::pin(run.run_with(client, console, environment)).await
-                }
-                PlaybookCommand::Resume(resume) => {
-                    Box::pin(resume.run_with(client, console, environment)).await
-                }
-                PlaybookCommand::Undo(undo) => {
-                    Box::pin(undo.run_with(client, console, environment)).await
-                }
-                other => other.run(console, environment).await,
-            };
-            let all = [Exit::Good, Exit::Warning, Exit::Problem, Exit::Unanswered, Exit::Usage];
-            Ok(all.into_iter().find(|exit| ExitCode::from(exit.code()) == code).unwrap())
+        Command::Playbook(PlaybookCommand::Run(run)) => {
+            Ok(exit_of(Box::pin(run.run_with(client, console, environment)).await))
         }
+        Command::Playbook(PlaybookCommand::Resume(resume)) => {
+            Ok(exit_of(Box::pin(resume.run_with(client, console, environment)).await))
+        }
+        Command::Playbook(PlaybookCommand::Undo(undo)) => {
+            Ok(exit_of(Box::pin(undo.run_with(client, console, environment)).await))
+        }
+        Command::Playbook(other) => Ok(exit_of(other.run(console, environment).await)),
     }
+}
+
+/// Returns the result that has this exit code.
+fn exit_of(code: ExitCode) -> Exit {
+    let all = [Exit::Good, Exit::Warning, Exit::Problem, Exit::Unanswered, Exit::Usage];
+    all.into_iter().find(|exit| ExitCode::from(exit.code()) == code).unwrap()
 }
 
 /// Runs a command line with an existing client.
