@@ -125,6 +125,30 @@ fn halt_of_a_site_that_only_the_site_applies_is_no_difference() {
 }
 
 #[test]
+fn halt_of_a_site_that_another_site_lacks_is_no_difference() {
+    for follow_halts in [Follow::default(), Follow::Any] {
+        let found = differs(|core| {
+            core.spokes.regions.extend(["us", "ap"].map(|site| site.parse().unwrap()));
+            match core.region.as_str() {
+                "us" => core.orders.push(halt_of_us()),
+                "ap" => core.policy.policy.follow_halts = follow_halts.clone(),
+                _ => core.orders.push(OrderView { holds: false, followed: false, ..halt_of_us() }),
+            }
+        });
+        assert!(!found, "{follow_halts:?}");
+    }
+}
+
+#[test]
+fn halt_that_a_site_has_lifted_and_another_site_keeps_is_a_problem() {
+    assert!(differs(|core| {
+        core.spokes.regions.extend(["us", "ap"].map(|site| site.parse().unwrap()));
+        let holds = core.region.as_str() == "ap";
+        core.orders.push(OrderView { holds, ..halt_of_us() });
+    }));
+}
+
+#[test]
 fn default_of_an_earlier_release_is_no_other_policy() {
     let report = cases::first(&mut good::evidence()).clone();
     let mut sibling = report.clone();
