@@ -40,8 +40,8 @@ pub struct RegionsFacts {
     pub own_rejection: Option<String>,
     /// The regions whose callers are not vouched for because of their name, with the reason.
     pub unvouched: BTreeMap<RegionId, String>,
-    /// True if the gateway carries nothing because its own region has lapsed. Gateways
-    /// report that only here, and not in `exclusion`.
+    /// True if the gateway carries nothing because its own region has lapsed. Gateways report that
+    /// only here, and not in `exclusion`.
     pub lapsed: bool,
     /// The siblings that have sent entries which this gateway cannot accept, with their regions.
     pub disputes: BTreeMap<GatewayId, BTreeSet<RegionId>>,
