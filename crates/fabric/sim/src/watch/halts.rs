@@ -309,6 +309,9 @@ impl World {
                 let of_sites = found.iter().filter(|halt| self.is_unknown_site(slot, &halt.region));
                 expected.extend(of_sites.cloned());
             }
+            // A malicious hub can hide that a region is its site, which is then followed.
+            let is_hidden = |site| self.watch().has_malicious_hub(site) && !view.is_site(site);
+            expected.extend(found.iter().filter(|halt| is_hidden(&halt.region)).cloned());
             if found != expected && !observer.is_undecided() {
                 self.violate_halts(
                     slot,
