@@ -8,7 +8,7 @@ from .layout import region_of
 from .report import now
 from .site import Site
 
-# `resume` has lifted the halt, but that of another region remains.
+# `resume --issued-by` has lifted the halt, but that of another region remains.
 STILL_BLOCKED = 1
 USAGE_ERROR = 64
 
@@ -42,7 +42,7 @@ class Halts:
             output = await self.site.ask(gateway, *words, "--caller", f"choria={caller}.mcollective")
             if self.site.offsets[gateway]:
                 self.misdated.add(caller)
-            if output.code == 0 or (words[0] == "resume" and output.code == STILL_BLOCKED):
+            if output.code == 0 or ("--issued-by" in words and output.code == STILL_BLOCKED):
                 self.states[caller][issuer] = None if caller in self.misdated else is_halted
                 self.givers[caller, issuer] = region_of(gateway)
                 if words[0] == "halt":

@@ -128,7 +128,7 @@ class Steps:
 
     async def do_lift(self, gateway: str, caller: str) -> str:
         issuer = self.halts.issuers.get(caller, region_of(gateway))
-        words = ["resume"] if issuer == region_of(gateway) else ["resume", "--issued-by", issuer]
+        words = ["resume", "--own"] if issuer == region_of(gateway) else ["resume", "--issued-by", issuer]
         return await self.halts.order(gateway, caller, issuer, words, is_halted=False)
 
     async def do_region(self, gateway: str, change: str, region: str = "sa") -> str:
