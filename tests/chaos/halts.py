@@ -4,7 +4,7 @@ import asyncio
 import collections
 
 from .fleet import Fleet
-from .layout import region_of
+from .layout import ALL, region_of
 from .report import now
 from .site import Site
 
@@ -20,6 +20,10 @@ class Halts:
         self.states: dict[str, dict[str, bool | None]] = collections.defaultdict(dict)
         # The regions that gave the orders since the last verification, by caller and issuer. No other may know them.
         self.givers: dict[tuple[str, str], str] = {}
+        # How many halts the gateways may still store, by caller and issuer.
+        self.counts: collections.Counter[tuple[str, str]] = collections.Counter()
+        # The gateways that are sure to know all those halts. After a verification, every gateway does.
+        self.informed: dict[tuple[str, str], set[str]] = collections.defaultdict(lambda: set(ALL))
         # The region that last halted each caller.
         self.issuers: dict[str, str] = {}
         self.misdated: set[str] = set()
@@ -36,31 +40,42 @@ class Halts:
         async with self.turns[caller]:
             self.fleet.suspects.add(caller)
             self.fleet.halted_since.pop(caller, None)
-            # The newest order wins, by the clocks of the gateways. So the outcome is open after a wrong clock.
+            # Orders expire by the clocks of the gateways, so the outcome is open after a wrong clock.
             if any(self.site.offsets.values()):
                 self.misdated.add(caller)
             output = await self.site.ask(gateway, *words, "--caller", f"choria={caller}.mcollective")
             if self.site.offsets[gateway]:
                 self.misdated.add(caller)
+            error = f"{output.code} {output.err or output.out}"
+            if output.code == USAGE_ERROR or "cannot connect" in output.err or "no such" in output.err:
+                return error
+            if words[0] == "halt":
+                self.counts[caller, issuer] += 1
+                self.informed[caller, issuer] &= {gateway}
             if output.code == 0 or ("--issued-by" in words and output.code == STILL_BLOCKED):
-                self.states[caller][issuer] = None if caller in self.misdated else is_halted
+                is_open = caller in self.misdated or (not is_halted and self.may_miss_halt(gateway, caller, issuer))
+                self.states[caller][issuer] = None if is_open else is_halted
                 self.givers[caller, issuer] = region_of(gateway)
                 if words[0] == "halt":
                     self.issuers[caller] = issuer
                 return ""
-            if output.code != USAGE_ERROR and "cannot connect" not in output.err and "no such" not in output.err:
-                self.states[caller][issuer] = None
-            return f"{output.code} {output.err or output.out}"
+            self.states[caller][issuer] = None
+            return error
+
+    def may_miss_halt(self, gateway: str, caller: str, issuer: str) -> bool:
+        """Returns true if a lift at this gateway may leave a halt in force: it ends only the halts known there."""
+        return self.counts[caller, issuer] > 1 and gateway not in self.informed[caller, issuer]
 
     def on_state_lost(self, gateway: str) -> None:
         """Notes that orders may be gone which only this gateway knew."""
+        for caller, issuer in self.counts:
+            self.informed[caller, issuer].discard(gateway)
         for (caller, issuer), giver in self.givers.items():
             if giver == region_of(gateway):
                 self.states[caller][issuer] = None
 
     def on_agreement(self, halted: set[str]) -> None:
         """Notes the callers that all gateways halt. From now on, none of their requests may cross."""
-        self.givers.clear()
         for caller, states in self.states.items():
             possible = [issuer for issuer, state in states.items() if state is not False]
             # If the halts of several regions may stop a caller, it stays open which of them do.
@@ -68,3 +83,9 @@ class Halts:
                 states.update({issuer: caller in halted for issuer in possible if states[issuer] is None})
             if possible and caller in halted:
                 self.fleet.halted_since.setdefault(caller, now() + 1)
+        for (caller, issuer), giver in self.givers.items():
+            # After another region's lift, the issuer still stores its halt.
+            if giver == issuer and self.states[caller][issuer] is False:
+                del self.counts[caller, issuer]
+        self.givers.clear()
+        self.informed.clear()
