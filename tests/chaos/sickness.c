@@ -6,6 +6,7 @@
    stalled-log  writes to standard error hang
    hung-disk    fsync hangs
    hung-files   opening or examining any file outside /proc, /sys and /dev hangs
+   hung-links   reading a symbolic link hangs
 
    The name ADDRESS.test stands for that address. */
 #define _GNU_SOURCE
@@ -74,4 +75,9 @@ int open64(const char *path, int flags, ...) {
 int statx(int folder, const char *path, int flags, unsigned mask, struct statx *about) {
   touch(path);
   return syscall(SYS_statx, folder, path, flags, mask, about);
+}
+
+ssize_t readlink(const char *path, char *target, size_t length) {
+  suffer("hung-links", FOREVER);
+  return syscall(SYS_readlinkat, AT_FDCWD, path, target, length);
 }

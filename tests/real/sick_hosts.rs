@@ -162,6 +162,31 @@ async fn certificates_and_facts_on_a_hung_disk_stop_no_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn disk_that_recovers_while_the_gateway_exits_causes_no_panic() {
+    let mut fabric = two_regions().await;
+    let host = SickHost::new(fabric.folder());
+    move_to(&mut fabric, &host).await;
+
+    host.begin("hung-links");
+    // After a write, each task that watches the certificate looks for links to it.
+    let certificate = fabric.lab.pki().files("us-1").certificate;
+    drop(fs::File::options().append(true).open(certificate).unwrap());
+    until_printed(&fabric, &["status"], "the disk does not respond").await;
+
+    let gateway = fabric.lab.gateway_mut("us-1").unwrap().process_mut();
+    let log = gateway.log().to_owned();
+    let is_logged = |text| fs::read_to_string(&log).unwrap().contains(text);
+    gateway.terminate();
+    let exiting = async || is_logged("did not close in time").then_some(());
+    assert!(wait::until(PATIENCE, exiting).await.is_some(), "the gateway does not exit");
+    host.end("hung-links");
+
+    let status = gateway.end(PATIENCE).await;
+    assert!(status.is_some_and(|status| status.success()), "{status:?}");
+    assert!(!is_logged("panicked"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn closed_output_ends_commands_that_follow_but_not_a_node() {
     let mut fabric = two_regions().await;
     let admin = fabric.lab.gateway("us-1").unwrap().admin();

@@ -94,6 +94,7 @@ impl Side {
             links,
             enrolment: None,
             certificates: OwnCertificates::default(),
+            renewals: Vec::new(),
             state: None,
         };
         let daemon = Daemon::start(config, environment).await.expect("a gateway");

@@ -141,7 +141,7 @@ impl Daemon {
 
     /// Waits until the gateway has left the fabric, after [`ShellHandle::drain`], then closes the
     /// remaining connections.
-    pub async fn wait(mut self) -> Result<(), DaemonError> {
+    pub async fn wait(&mut self) -> Result<(), DaemonError> {
         self.left().await?;
         self.cancelled.cancel();
         let closed = async {
@@ -152,6 +152,15 @@ impl Daemon {
             tracing::warn!(timeout = ?CLOSE_TIMEOUT, "some connections did not close in time");
         }
         Ok(())
+    }
+
+    /// Stops the gateway at once, and waits until its tasks have ended. A task that is accessing a
+    /// file ends only after the disk has responded.
+    pub(crate) async fn stop(mut self) {
+        // Abort before cancelling, because a cancelled task would start its clean shutdown.
+        self.tasks.abort_all();
+        self.cancelled.cancel();
+        self.tasks.shutdown().await;
     }
 
     /// Waits until the first task ends. Anything but the end of the shell, after a drain, is an

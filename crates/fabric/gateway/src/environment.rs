@@ -1,29 +1,29 @@
 //! The environment of a gateway. [`real`] creates the real one: the system's clocks, sockets, and a
 //! NATS broker.
 
-use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use antiphon_admin::Use;
 use antiphon_broker::{
     Broker, BrokerConfig, ConfigError, MonitorUrl, Monitors, TlsOptions,
     budget::MESSAGE_OVERHEAD_BYTES,
 };
-use antiphon_config::BrokerSection;
 use antiphon_core::IDENTITIES_MAX;
 use antiphon_identity::{
-    Credentials, CredentialsError,
-    tls::BrokerTls,
+    CredentialsError,
     vault::{Keeper, VaultError},
 };
 use ring::rand::{SecureRandom, SystemRandom};
-use tokio::{net::TcpListener, sync::watch};
+use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     clock::Clock,
     config::Config,
     credentials::{
-        certificates::OwnCertificates, link_rules::LinkRules, renewal::Files, tls_files::TlsFiles,
+        certificates::OwnCertificates,
+        link_rules::LinkRules,
+        renewal::{BrokerRenewal, Files},
     },
 };
 
@@ -63,8 +63,10 @@ pub struct Environment {
     pub links: LinkSource,
     /// The task that renews our certificate with Vault; `None`: the operator renews it.
     pub enrolment: Option<Keeper>,
-    /// The list of our certificates. It already holds those that the caller watches itself.
+    /// The list of our certificates. It already holds those of `renewals`.
     pub certificates: OwnCertificates,
+    /// The tasks that renew the certificates for the broker and its monitoring ports.
+    pub renewals: Vec<BrokerRenewal>,
     /// The folder for state that survives a restart; `None`: nothing is kept.
     pub state: Option<PathBuf>,
 }
@@ -116,12 +118,12 @@ pub async fn real(config: &Config, rules: LinkRules) -> Result<Environment, Envi
     let listener = TcpListener::bind(address)
         .await
         .map_err(|source| EnvironmentError::Listen { address, source })?;
-    let own = OwnCertificates::default();
-    let tls = monitor_tls(config, &own)?;
+    let mut certificates = BrokerCertificates::default();
+    let tls = certificates.load_for_monitors(config)?;
     let monitors = config.broker.monitors.clone();
     let monitors = (!monitors.is_empty()).then(|| Monitors::new(monitors, tls));
     // Without echo. Otherwise our own subscriptions would receive each request that we publish.
-    let options = broker_options(config, &own, false)?;
+    let options = broker_options(config, certificates.load(Use::Broker, config)?, false);
     Ok(Environment {
         clock: Clock::system(),
         seed: seed()?,
@@ -130,7 +132,8 @@ pub async fn real(config: &Config, rules: LinkRules) -> Result<Environment, Envi
         monitors,
         links: LinkSource::Sockets(listener),
         enrolment,
-        certificates: own,
+        certificates: certificates.own,
+        renewals: certificates.renewals,
         state: Some(state_folder()),
     })
 }
@@ -142,41 +145,23 @@ fn keeper(config: &Config, rules: LinkRules) -> Result<Option<Keeper>, Environme
     Ok(Some(Keeper::new(vault.clone(), files, move |next| rules.check_enrolled(next))?))
 }
 
-/// Returns TLS settings for the broker's monitoring ports, if one of them requires TLS.
-pub(crate) fn monitor_tls(
-    config: &Config,
-    own: &OwnCertificates,
-) -> Result<Option<TlsOptions>, EnvironmentError> {
-    let tls = config.broker.tls.as_ref().filter(|_| wants_tls(config));
-    tls.map(|tls| broker_tls(Use::Monitor, tls, &config.broker.common, own)).transpose()
+/// Returns TLS settings for the broker's monitoring ports, if one of them requires TLS. The
+/// certificate is never renewed.
+pub(crate) fn monitor_tls(config: &Config) -> Result<Option<TlsOptions>, EnvironmentError> {
+    BrokerCertificates::default().load_for_monitors(config)
 }
 
-fn wants_tls(config: &Config) -> bool {
-    config.broker.monitors.iter().any(MonitorUrl::wants_tls)
+/// Connects to the region's broker for a trial: our own subscriptions receive what we publish, and
+/// the certificate is never renewed. The adapter ends when its events are dropped, so it needs no
+/// cancellation token.
+pub(crate) fn trial_broker(config: &Config) -> Result<Broker, EnvironmentError> {
+    let tls = BrokerCertificates::default().load(Use::Broker, config)?;
+    Ok(antiphon_broker::connect(broker_options(config, tls, true), CancellationToken::new())?)
 }
 
-/// Connects to the region's broker. The adapter ends when its events are dropped, so it needs no
-/// cancellation token. With `echo`, our own subscriptions receive what we publish.
-pub(crate) fn broker(
-    config: &Config,
-    own: &OwnCertificates,
-    echo: bool,
-) -> Result<Broker, EnvironmentError> {
-    Ok(antiphon_broker::connect(broker_options(config, own, echo)?, CancellationToken::new())?)
-}
-
-fn broker_options(
-    config: &Config,
-    own: &OwnCertificates,
-    echo: bool,
-) -> Result<BrokerConfig, EnvironmentError> {
+fn broker_options(config: &Config, tls: Option<TlsOptions>, echo: bool) -> BrokerConfig {
     let name = format!("antiphon {} {}", config.region, config.gateway);
-    let tls = config
-        .broker
-        .tls
-        .as_ref()
-        .map(|tls| broker_tls(Use::Broker, tls, &config.broker.common, own));
-    let mut options = config.broker.common.connection(&name, tls.transpose()?);
+    let mut options = config.broker.common.connection(&name, tls);
     options.first = first_server(config.gateway.as_str());
     options.echo = echo;
     options.no_responders = true;
@@ -187,35 +172,37 @@ fn broker_options(
     // Bytes end the reading of the broker, not the number of messages.
     let messages = config.intake_bytes / MESSAGE_OVERHEAD_BYTES as u64;
     options.queue_len_max = usize::try_from(orders.max(messages)).unwrap_or(usize::MAX);
-    Ok(options)
+    options
 }
 
-/// Returns TLS settings for the broker, and watches the certificate files. The adapter reconnects
-/// when they are renewed, and then uses the new certificate.
-fn broker_tls(
-    of: Use,
-    tls: &TlsFiles,
-    section: &BrokerSection,
-    own: &OwnCertificates,
-) -> Result<TlsOptions, EnvironmentError> {
-    let legacy = section.legacy_certificates;
-    let client = move |own: &Credentials| {
-        let config = BrokerTls::default().client_config_with(Some(own.trust()), Some(own), legacy);
-        Arc::new(config.expect("all supported curves are allowed"))
-    };
-    let first = tls.credentials()?;
-    let (renewed, latest) = watch::channel(client(&first.credentials));
-    let mut files = Files::new((of, tls.files.clone()), &first, own.clone(), Box::new(|_| Ok(())));
-    tokio::spawn(async move {
-        loop {
-            tokio::select! {
-                // The adapter, which holds the other end, has ended.
-                () = renewed.closed() => return,
-                own = files.renewed() => drop(renewed.send_replace(client(&own))),
-            }
-        }
-    });
-    Ok(TlsOptions::renewed(latest))
+/// The certificates for the broker and its monitoring ports, and the tasks that renew them.
+#[derive(Default)]
+struct BrokerCertificates {
+    own: OwnCertificates,
+    renewals: Vec<BrokerRenewal>,
+}
+
+impl BrokerCertificates {
+    /// Loads the configured certificate, if there is one, and returns TLS settings with it.
+    fn load(&mut self, of: Use, config: &Config) -> Result<Option<TlsOptions>, EnvironmentError> {
+        let Some(tls) = &config.broker.tls else { return Ok(None) };
+        let first = tls.credentials()?;
+        let files =
+            Files::new((of, tls.files.clone()), &first, self.own.clone(), Box::new(|_| Ok(())));
+        let (renewal, options) =
+            BrokerRenewal::new(files, &first.credentials, config.broker.common.legacy_certificates);
+        self.renewals.push(renewal);
+        Ok(Some(options))
+    }
+
+    /// Returns TLS settings for the monitoring ports, if one of them requires TLS.
+    fn load_for_monitors(
+        &mut self,
+        config: &Config,
+    ) -> Result<Option<TlsOptions>, EnvironmentError> {
+        let wants_tls = config.broker.monitors.iter().any(MonitorUrl::wants_tls);
+        if wants_tls { self.load(Use::Monitor, config) } else { Ok(None) }
+    }
 }
 
 /// Returns the folder for state. systemd sets the variable for units with `StateDirectory=`, with a

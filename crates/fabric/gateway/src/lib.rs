@@ -42,6 +42,7 @@ pub use credentials::{
     certificates::OwnCertificates,
     link_rules::LinkRules,
     notary, origin,
+    renewal::BrokerRenewal,
     tls_files::TlsFiles,
     vouch,
 };

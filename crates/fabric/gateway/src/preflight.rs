@@ -26,7 +26,6 @@ pub use self::trust::LocalList;
 use crate::{
     clock::Clock,
     config::{self, Config},
-    credentials::certificates::OwnCertificates,
     environment,
     shell::facts,
 };
@@ -137,6 +136,6 @@ async fn try_all(config: &Config, clock: Clock) -> Preflight {
         advertise,
         process: facts::process(),
         frame_bytes_max: config.limits.frame_bytes_max,
-        monitor_tls: environment::monitor_tls(config, &OwnCertificates::default()).ok().flatten(),
+        monitor_tls: environment::monitor_tls(config).ok().flatten(),
     }
 }

@@ -5,6 +5,7 @@ mod supervisor;
 use std::{
     env,
     io::{self, Write as _},
+    mem,
     num::NonZero,
     path::Path,
     pin::pin,
@@ -22,7 +23,7 @@ use sd_notify::NotifyState;
 use tokio::{
     runtime,
     signal::unix::{SignalKind, signal},
-    time::sleep,
+    time::{Instant, sleep, timeout_at},
 };
 
 use self::supervisor::{Watchdog, notify};
@@ -88,9 +89,9 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
     }
     let ended = match build_runtime() {
         Ok(runtime) => {
-            let ended = runtime.block_on(drive(config));
-            // Dropping the runtime would wait for a hung disk without a limit.
-            runtime.shutdown_timeout(disk::EXIT_TIMEOUT);
+            let mut daemon = None;
+            let ended = runtime.block_on(drive(config, &mut daemon));
+            shut_down(runtime, daemon);
             for (file, _) in disk::stalled() {
                 tracing::warn!(file = %file.display(), "exiting although the disk does not respond");
             }
@@ -123,7 +124,29 @@ fn build_runtime() -> io::Result<runtime::Runtime> {
         .build()
 }
 
-async fn drive(config: Config) -> anyhow::Result<()> {
+/// Ends the daemon's tasks, and then the runtime. Waits for the disks only for a limited time.
+///
+/// A task in [`disk::access`] has given up its worker, so the runtime would stop its timers without
+/// waiting for that task, which would then panic.
+fn shut_down(runtime: runtime::Runtime, daemon: Option<Daemon>) {
+    let deadline = Instant::now() + disk::EXIT_TIMEOUT;
+    let stopping = async {
+        match daemon {
+            Some(daemon) => timeout_at(deadline, daemon.stop()).await.is_ok(),
+            None => true,
+        }
+    };
+    if runtime.block_on(stopping) {
+        runtime.shutdown_timeout(deadline.saturating_duration_since(Instant::now()));
+    } else {
+        // A task still waits for its disk, so the runtime has to last as long as the process.
+        mem::forget(runtime);
+    }
+}
+
+/// Starts the daemon and handles signals until it has drained or failed. Leaves it in `started`,
+/// for the caller to stop.
+async fn drive(config: Config, started: &mut Option<Daemon>) -> anyhow::Result<()> {
     let mut signals = StopSignals::listen().context("cannot listen for signals")?;
     let mut hangup = signal(SignalKind::hangup()).context("cannot listen for SIGHUP")?;
     let (gateway, region) = (config.gateway.clone(), config.region.clone());
@@ -144,7 +167,7 @@ async fn drive(config: Config) -> anyhow::Result<()> {
             }
         }
     };
-    let daemon = Daemon::start(config, environment).await?;
+    let daemon = started.insert(Daemon::start(config, environment).await?);
     starting.abort();
     tracing::info!(%gateway, %region, "started");
     // A gateway is ready once it listens, even without its broker and links.

@@ -1,6 +1,7 @@
 //! Renewal of certificates without a restart. The files are watched, and their new content is used
 //! from the next handshake on. A certificate that will not work is held back while the old one does.
 
+mod broker;
 mod notifications;
 mod watcher;
 
@@ -14,6 +15,7 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
+pub use self::broker::BrokerRenewal;
 pub(crate) use self::watcher::{FileDigests, FileWatcher};
 use crate::credentials::{
     certificates::OwnCertificates, ownership::names_us, tls_files::LoadedCredentials,

@@ -157,6 +157,9 @@ impl Builder {
     ) -> (Shell, ShellHandle) {
         let Environment { seed, broker, monitors, links, enrolment, certificates, state, .. } =
             environment;
+        for renewal in environment.renewals {
+            self.spawn_for_shell("broker certificate", renewal.run());
+        }
         let (handle, queries) = ShellHandle::new();
         let buckets =
             Buckets::new(environment.jetstream.map(|it| *it), handle.clone(), self.audit.clone());

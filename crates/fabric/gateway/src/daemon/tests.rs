@@ -101,6 +101,7 @@ impl Fabric {
             links: LinkSource::Memory(place),
             enrolment: None,
             certificates: OwnCertificates::default(),
+            renewals: Vec::new(),
             state: None,
         };
         let daemon = Box::pin(Daemon::start(config, environment)).await.unwrap();
@@ -291,7 +292,7 @@ async fn a_request_reaches_the_other_region_and_the_reply_comes_back() {
 async fn a_drained_gateway_leaves_its_queue_groups_and_closes_its_links() {
     let mut fabric = Fabric::of(&["eu-1", "us-1"]).await;
     fabric.until_meshed().await;
-    let leaving = fabric.gateways.remove("us-1").unwrap();
+    let mut leaving = fabric.gateways.remove("us-1").unwrap();
     leaving.shell().drain(None).await.unwrap();
     leaving.wait().await.unwrap();
     assert!(!is_joined(&fabric.bus("us")));
@@ -321,7 +322,7 @@ async fn a_killed_gateway_comes_back_with_a_new_incarnation() {
 #[tokio::test(start_paused = true)]
 async fn an_adapter_that_exits_unexpectedly_ends_the_gateway() {
     let mut fabric = Fabric::of(&["eu-1"]).await;
-    let daemon = fabric.gateways.remove("eu-1").unwrap();
+    let mut daemon = fabric.gateways.remove("eu-1").unwrap();
     fabric.bus("eu").abandon_connections();
     let ended = daemon.wait().await;
     assert!(matches!(ended, Err(DaemonError::Shell(ShellError::BrokerEnded))), "{ended:?}");

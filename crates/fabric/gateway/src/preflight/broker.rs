@@ -11,12 +11,7 @@ use antiphon_errors::with_sources;
 use tokio::time::{Instant, timeout_at};
 
 use super::subjects::{self, SubscriptionTest};
-use crate::{
-    clock::Clock,
-    config::Config,
-    credentials::{certificates::OwnCertificates, notary::Notary},
-    environment,
-};
+use crate::{clock::Clock, config::Config, credentials::notary::Notary, environment};
 
 /// Time limit for the log-in, with all servers together.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -110,8 +105,7 @@ struct Probe<'a> {
 
 impl<'a> Probe<'a> {
     async fn run(config: &Config, clock: Clock, tried: &'a mut BrokerResult) -> Result<(), String> {
-        let broker = environment::broker(config, &OwnCertificates::default(), true)
-            .map_err(|error| with_sources(&error))?;
+        let broker = environment::trial_broker(config).map_err(|error| with_sources(&error))?;
         let mut probe = Probe { broker, tried, next: 0, denied: Vec::new() };
         let server = probe.connected().await?;
         probe.tried.server = Some(Server {

@@ -63,7 +63,7 @@ async fn requests_and_commands_are_in_the_audit_log() {
     let policies = fabric.gateways["eu-1"].policies();
     let policy = ("quiet.toml".to_owned(), QUIET.to_owned());
     policies.apply(policy, Purpose::Apply, "ops").await.unwrap();
-    let leaving = fabric.gateways.remove("eu-1").unwrap();
+    let mut leaving = fabric.gateways.remove("eu-1").unwrap();
     leaving.shell().drain(None).await.unwrap();
     leaving.wait().await.unwrap();
     let events: Vec<AuditEvent> = fabric.lines().into_iter().map(|line| line.event).collect();

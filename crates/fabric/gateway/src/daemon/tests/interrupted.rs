@@ -19,7 +19,7 @@ async fn with_unconfirmed_request() -> Fabric {
 #[tokio::test(start_paused = true)]
 async fn drain_reports_its_first_time_limit_and_its_loss() {
     let mut fabric = with_unconfirmed_request().await;
-    let leaving = fabric.gateways.remove("eu-1").unwrap();
+    let mut leaving = fabric.gateways.remove("eu-1").unwrap();
     let grace = Duration::from_millis(200);
     let first = leaving.shell().drain(Some(grace)).await.unwrap();
     assert_eq!(first, DrainStart { left: grace, was_draining: false });

@@ -90,6 +90,7 @@ impl Listed {
             links: LinkSource::Sockets(listener),
             enrolment: None,
             certificates: OwnCertificates::default(),
+            renewals: Vec::new(),
             state: Some(self.cas[region_of(gateway)].folder().to_owned()),
         };
         let config = config::check(&self.path(gateway, ".toml")).unwrap();
@@ -106,7 +107,7 @@ impl Listed {
     }
 
     async fn stop(&mut self, gateway: &str) {
-        let daemon = self.fabric.gateways.remove(gateway).unwrap();
+        let mut daemon = self.fabric.gateways.remove(gateway).unwrap();
         daemon.shell().drain(Some(Duration::ZERO)).await.unwrap();
         daemon.wait().await.unwrap();
     }

@@ -7,7 +7,7 @@ use crate::link::memory::{Condition, Path as Line};
 
 impl Fabric {
     async fn stop(&mut self, gateway: &str) {
-        let leaving = self.gateways.remove(gateway).unwrap();
+        let mut leaving = self.gateways.remove(gateway).unwrap();
         leaving.shell().drain(None).await.unwrap();
         leaving.wait().await.unwrap();
     }

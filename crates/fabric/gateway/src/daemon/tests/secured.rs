@@ -76,6 +76,7 @@ impl Secured {
             links: LinkSource::Sockets(listener),
             enrolment: None,
             certificates: OwnCertificates::default(),
+            renewals: Vec::new(),
             state: None,
         };
         self.endpoints.insert(gateway.to_owned(), endpoint);

@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, path::PathBuf, pin::Pin, sync::Arc, time::Duration};
 
 use antiphon_admin::Use;
+use antiphon_host::disk;
 use antiphon_https::Duplex;
 use antiphon_identity::{CertificateDer, CredentialsError, IdentityError, Leaf, tls};
 use rustls::ServerConfig;
@@ -139,7 +140,7 @@ impl Port {
 impl Drop for AdminListener {
     fn drop(&mut self) {
         if let Some((_, path)) = &self.socket
-            && let Err(error) = std::fs::remove_file(path)
+            && let Err(error) = disk::access(path, || std::fs::remove_file(path))
         {
             tracing::debug!(%error, path = %path.display(), "cannot remove the admin socket");
         }
