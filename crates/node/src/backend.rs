@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 
 use tokio::io::{AsyncRead, AsyncReadExt as _};
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 use jobs::JobError;
 
@@ -141,10 +141,19 @@ impl Programs {
 }
 
 /// Runs a prepared command to its end.
-pub(crate) async fn output(program: &str, mut command: Command) -> Result<Output, ProgramError> {
-    let failed = |source| ProgramError::Run { program: program.to_owned(), source };
+pub(crate) async fn output(program: &str, command: Command) -> Result<Output, ProgramError> {
+    output_of(program, start(program, command)?).await
+}
+
+/// Starts a command whose output is to be read. The program is killed if the child is dropped.
+fn start(program: &str, mut command: Command) -> Result<Child, ProgramError> {
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
-    let mut child = command.spawn().map_err(failed)?;
+    command.spawn().map_err(|source| ProgramError::Run { program: program.to_owned(), source })
+}
+
+/// Waits for the end of a program that [`start`] has started.
+async fn output_of(program: &str, mut child: Child) -> Result<Output, ProgramError> {
+    let failed = |source| ProgramError::Run { program: program.to_owned(), source };
     let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
     let (stdout, stderr, status) =
         tokio::join!(read_bounded(stdout), read_bounded(stderr), child.wait());

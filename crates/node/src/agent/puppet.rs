@@ -5,7 +5,6 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use antiphon_errors::with_sources;
 use serde_json::{Map, Value, json};
-use tokio::runtime::Handle;
 use tracing::warn;
 
 use super::{Failure, outcome};
@@ -55,8 +54,9 @@ async fn blocking<T: Send + 'static, E: Send + 'static>(
     puppet: &Arc<Puppet>,
     work: impl FnOnce(&Located<'_>) -> Result<T, E> + Send + 'static,
 ) -> Result<T, E> {
-    let (puppet, runtime) = (puppet.clone(), Handle::current());
-    tokio::task::spawn_blocking(move || work(&runtime.block_on(puppet.locate())))
+    puppet.ask_for_files().await;
+    let puppet = Arc::clone(puppet);
+    tokio::task::spawn_blocking(move || work(&puppet.locate()))
         .await
         .expect("reading Puppet's files does not panic, and is not cancelled while the node runs")
 }

@@ -106,12 +106,17 @@ impl Puppet {
         matches!(self, Self::Simulated(_))
     }
 
-    /// Locates the agent's files. The first time, this takes as long as Puppet needs to start.
-    pub(crate) async fn locate(&self) -> Located<'_> {
+    /// Asks Puppet where its files are. The first time, this takes as long as Puppet needs to start.
+    pub(crate) async fn ask_for_files(&self) {
+        if let Self::Machine(machine) = self {
+            machine.locator.ask(&machine.programs).await;
+        }
+    }
+
+    /// Locates the agent's files. Call [`Self::ask_for_files`] first. Blocks.
+    pub(crate) fn locate(&self) -> Located<'_> {
         match self {
-            Self::Machine(machine) => {
-                Located::Machine(machine.locator.paths(&machine.programs).await)
-            }
+            Self::Machine(machine) => Located::Machine(machine.locator.paths()),
             Self::Simulated(puppet) => Located::Simulated(puppet),
         }
     }

@@ -7,9 +7,11 @@ use std::time::{Duration, SystemTime};
 
 use rustix::process::{Pid, test_kill_process};
 use tokio::sync::OnceCell;
+use tokio::task::spawn_blocking;
 use tracing::debug;
 
 use super::{PUPPET, Programs, puppet_command};
+use crate::backend::{output_of, start};
 
 /// The timeout for Puppet to report its folders. It is long, because Ruby starts slowly.
 const ASK_TIMEOUT: Duration = Duration::from_secs(15);
@@ -190,15 +192,20 @@ impl Locator {
         Self { state, asked: OnceCell::new() }
     }
 
-    /// Returns the files. Puppet is asked unless it has answered before. If it does not answer, the
-    /// existing folders decide, and it is asked again the next time.
-    pub(super) async fn paths(&self, programs: &Programs) -> Paths {
-        if let Some(state) = &self.state {
-            return Paths::around(state);
+    /// Asks Puppet, unless it has answered before. If it does not answer, it is asked again the next
+    /// time.
+    pub(super) async fn ask(&self, programs: &Programs) {
+        if self.state.is_none() {
+            self.asked.get_or_try_init(|| ask(programs)).await.ok();
         }
-        match self.asked.get_or_try_init(|| ask(programs)).await {
-            Ok(paths) => paths.clone(),
-            Err(()) => Paths::around(Path::new(Layout::installed().state)),
+    }
+
+    /// Returns the files. If Puppet has not answered, the existing folders decide.
+    pub(super) fn paths(&self) -> Paths {
+        match (&self.state, self.asked.get()) {
+            (Some(state), _) => Paths::around(state),
+            (None, Some(asked)) => asked.clone(),
+            (None, None) => Paths::around(Path::new(Layout::installed().state)),
         }
     }
 }
@@ -213,9 +220,15 @@ async fn ask(programs: &Programs) -> Result<Paths, ()> {
         "agent_catalog_run_lockfile",
         "resourcefile",
     ];
-    let mut command = puppet_command(programs).map_err(drop)?;
-    command.args(["config", "print", "--section", "agent"]).args(SETTINGS);
-    let output = tokio::time::timeout(ASK_TIMEOUT, crate::backend::output(PUPPET, command)).await;
+    let programs = programs.clone();
+    // Finding and starting the program waits for its disk.
+    let starting = spawn_blocking(move || {
+        let mut command = puppet_command(&programs)?;
+        command.args(["config", "print", "--section", "agent"]).args(SETTINGS);
+        start(PUPPET, command)
+    });
+    let child = starting.await.map_err(drop)?.map_err(drop)?;
+    let output = tokio::time::timeout(ASK_TIMEOUT, output_of(PUPPET, child)).await;
     let paths = output.ok().and_then(Result::ok).and_then(|output| Paths::parse(&output.stdout));
     debug!(?paths, "asked Puppet for its folders");
     paths.ok_or(())
