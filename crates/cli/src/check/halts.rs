@@ -11,8 +11,11 @@ use antiphon_core::{
     policy::{Follow, Halts},
 };
 
-use super::{Evidence, Finding};
-use crate::output::{human, summary::names};
+use super::{Advice, Evidence, Finding};
+use crate::{
+    output::{human, summary::names},
+    resource::halts::lift_anywhere,
+};
 
 /// The time before and after a change in which gateways may differ, because orders take time to
 /// spread, and the reports are not of one moment.
@@ -68,11 +71,37 @@ fn differences_of_subject(evidence: &Evidence, all: &[Known<'_>]) -> Vec<Finding
                 let text = format!(
                     "{name} is in force at {gateway}, but not at {lacking}, and no policy explains that"
                 );
-                findings.push(Finding::problem(text).next("compare their clocks; then give the halt again in its region, and lift it there if it is over"));
+                findings.push(Finding::problem(text).next(next_step(holder, halt, all)));
             }
         }
     }
     findings
+}
+
+/// Returns the advice for a halt that `holder` applies, and other gateways do not.
+fn next_step(holder: &Known<'_>, halt: &OrderView, all: &[Known<'_>]) -> Advice {
+    let core = &holder.report.core;
+    let is_lifted_by_issuer = all.iter().flat_map(|known| &known.orders).any(|view| {
+        let ends_halt =
+            view.order.ends.as_ref().is_some_and(|ends| ends.orders.contains(&halt.id()));
+        view.region == halt.region && !view.order.is_stop && ends_halt
+    });
+    if is_lifted_by_issuer && core.spokes.separates(&core.region, &halt.region) {
+        let preparation = match core.policy.policy.halts {
+            Halts::Shared => "",
+            Halts::Separate => "set halts = \"shared\" in the policy and ",
+        };
+        Advice::hint("the lift of one site does not reach another, so ")
+            .words(preparation)
+            .words("run this at ")
+            .value(&core.gateway)
+            .words(": ")
+            .line(&lift_anywhere(halt))
+    } else {
+        Advice::hint(
+            "compare their clocks; then give the halt again in its region, and lift it there if it is over",
+        )
+    }
 }
 
 impl Known<'_> {

@@ -2,7 +2,7 @@
 
 use antiphon_admin::{Fault, Severity};
 use antiphon_core::{
-    Lift, OrderView, Snapshot, Stop,
+    EndedOrders, Lift, OrderId, OrderView, Snapshot, Stop,
     policy::{Follow, Halts},
 };
 
@@ -139,13 +139,39 @@ fn halt_of_a_site_that_another_site_lacks_is_no_difference() {
     }
 }
 
-#[test]
-fn halt_that_a_site_has_lifted_and_another_site_keeps_is_a_problem() {
-    assert!(differs(|core| {
+/// Returns the advice if only the site `ap` applies a halt of the site `us`, and all other gateways
+/// know a later lift of `us` that ends these orders.
+fn advice_for_kept_halt(lifted: &[OrderId], halts: Halts) -> String {
+    let mut lift = OrderView { holds: false, ..halt_of_us() };
+    lift.order.is_stop = false;
+    lift.order.made += Duration::from_secs(60);
+    let orders = lifted.iter().cloned().collect();
+    lift.order.ends = Some(EndedOrders { orders, kept: lift.order.until });
+    let mut evidence = good::evidence();
+    for core in evidence.asked.iter_mut().map(|asked| &mut asked.report.core) {
         core.spokes.regions.extend(["us", "ap"].map(|site| site.parse().unwrap()));
-        let holds = core.region.as_str() == "ap";
-        core.orders.push(OrderView { holds, ..halt_of_us() });
-    }));
+        core.policy.policy.halts = halts;
+        core.orders.push(if core.region.as_str() == "ap" { halt_of_us() } else { lift.clone() });
+    }
+    let answers = check::run(&evidence);
+    let [finding] = &answer_of(&answers, "RUNT-030").outcome.findings[..] else { panic!() };
+    finding.next.as_ref().unwrap().to_string()
+}
+
+#[test]
+fn halt_that_a_site_keeps_after_another_site_has_lifted_it_is_to_be_lifted_there() {
+    let next = advice_for_kept_halt(&[halt_of_us().id()], Halts::Shared);
+    assert!(next.contains("so run this at ap"), "{next}");
+    assert!(next.ends_with("antiphon resume --collective mcollective --issued-by us"), "{next}");
+
+    let next = advice_for_kept_halt(&[halt_of_us().id()], Halts::Separate);
+    assert!(next.contains(r#"set halts = "shared" in the policy and run this at ap"#), "{next}");
+}
+
+#[test]
+fn halt_that_its_site_has_lost_but_not_lifted_is_to_be_given_again() {
+    let next = advice_for_kept_halt(&[], Halts::Shared);
+    assert!(next.contains("give the halt again"), "{next}");
 }
 
 #[test]
