@@ -306,12 +306,17 @@ impl World {
                 expected.retain(|halt| {
                     found.contains(halt) || !self.is_lifted_by_unknown_site(slot, halt, stop)
                 });
-                let of_sites = found.iter().filter(|halt| self.is_unknown_site(slot, &halt.region));
-                expected.extend(of_sites.cloned());
             }
-            // A malicious hub can hide that a region is its site, which is then followed.
-            let is_hidden = |site| self.watch().has_malicious_hub(site) && !view.is_site(site);
-            expected.extend(found.iter().filter(|halt| is_hidden(&halt.region)).cloned());
+            // A data centre follows a site while no hub names it as one. A malicious hub can withhold that.
+            let passes_for_data_centre = |site| {
+                if self.watch().has_malicious_hub(site) {
+                    !self.watch().spokes.contains(&view.region) && !view.is_site(site)
+                } else {
+                    !reaches_hub && self.is_unknown_site(slot, site)
+                }
+            };
+            let of_sites = found.iter().filter(|halt| passes_for_data_centre(&halt.region));
+            expected.extend(of_sites.cloned());
             if found != expected && !observer.is_undecided() {
                 self.violate_halts(
                     slot,
