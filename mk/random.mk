@@ -41,7 +41,7 @@ replay: ## simulate: Replay the golden traces (UPDATE=1 records them again)
 CHAOS = PYTHONPATH=tests:tests/network python3 -B -m chaos --nats-server "$$NATS_SERVER" --antiphon "$(PROGRAM)"
 # Each seed takes three minutes in each layout. The two runs with planted faults show that the test finds copies and false verdicts.
 test-chaos: program ## test: Run real gateways through random faults, as a mesh and with a hub
-	PYTHONPATH=tests:tests/network python3 -B -m unittest chaos.test_main
+	PYTHONPATH=tests:tests/network python3 -B -m unittest chaos.test_main chaos.test_halts
 	$(WITH_NATS) && $(CHAOS) --plant-double --script probe | tail -n 1 | grep 'FAILED.*request-twice'
 	$(WITH_NATS) && $(CHAOS) --plant-loss --script commands | tail -n 1 | grep 'FAILED.*false-success'
 	$(WITH_NATS) && failed=0 && for layout in mesh hub; do for seed in $(CHAOS_SEEDS); do \
