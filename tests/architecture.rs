@@ -138,7 +138,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("fuzz", &["admin", "broker", "buckets", "core", "gateway", "playbook", "proto", "wire"]),
     ("testkit", &["broker", "identity", "lab", "puppet"]),
-    ("bench", &["broker", "core", "gateway", "identity", "lab", "sim", "tests", "wire"]),
+    ("bench", &["broker", "core", "gateway", "identity", "lab", "tests", "wire"]),
     (
         "tests",
         &[
