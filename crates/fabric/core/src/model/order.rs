@@ -137,6 +137,12 @@ pub struct OrderKey {
 pub type OrdersMessage = ComparisonMessage<OrderKey, OrderEntry>;
 
 impl Order {
+    /// Returns true if this order names another among those that it ends.
+    #[must_use]
+    pub fn names(&self, other: &OrderId) -> bool {
+        self.ends.as_ref().is_some_and(|ends| ends.orders.contains(other))
+    }
+
     /// Returns true if the order does not expire.
     #[must_use]
     pub fn is_forever(&self) -> bool {

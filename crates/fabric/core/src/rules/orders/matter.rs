@@ -340,18 +340,15 @@ pub(super) fn ids_ended_by(entry: &OrderEntry) -> impl Iterator<Item = &OrderId>
 /// Returns true if `later` ends `earlier` at the gateways that accept it as doing so. The caller
 /// checks whether this gateway is one of them.
 fn ends_where_permitted(later: &OrderEntry, earlier: &OrderEntry) -> bool {
-    let lists = |entry: &OrderEntry, other: &OrderEntry| {
-        entry.order.ends.as_ref().is_some_and(|ends| ends.orders.contains(&other.id()))
-    };
     if later.order.ends.is_some() {
-        return lists(later, earlier);
+        return later.order.names(&earlier.id());
     }
     // An order of release 0.2.0 names no others, and ends those with an earlier date. But if the
     // other order names it, that order came later, whatever the dates are.
     let is_lift = !later.order.is_stop && later.order.stop.is_halt();
     later.order.made > earlier.order.made
         && (is_lift || later.region == earlier.region)
-        && !lists(earlier, later)
+        && !earlier.order.names(&later.id())
 }
 
 /// Returns true if both orders are from the same region, and `entry` is followed wherever `other`
