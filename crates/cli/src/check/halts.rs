@@ -71,37 +71,66 @@ fn differences_of_subject(evidence: &Evidence, all: &[Known<'_>]) -> Vec<Finding
                 let text = format!(
                     "{name} is in force at {gateway}, but not at {lacking}, and no policy explains that"
                 );
-                findings.push(Finding::problem(text).next(next_step(holder, halt, all)));
+                let next = advice_if_kept(evidence, &holder.report.core, halt).unwrap_or(Advice::hint(
+                    "compare their clocks; then give the halt again in its region, and lift it there if it is over",
+                ));
+                findings.push(Finding::problem(text).next(next));
             }
         }
     }
     findings
 }
 
-/// Returns the advice for a halt that `holder` applies, and other gateways do not.
-fn next_step(holder: &Known<'_>, halt: &OrderView, all: &[Known<'_>]) -> Advice {
-    let core = &holder.report.core;
-    let is_lifted_by_issuer = all.iter().flat_map(|known| &known.orders).any(|view| {
-        let ends_halt =
-            view.order.ends.as_ref().is_some_and(|ends| ends.orders.contains(&halt.id()));
-        view.region == halt.region && !view.order.is_stop && ends_halt
-    });
-    if is_lifted_by_issuer && core.spokes.separates(&core.region, &halt.region) {
-        let preparation = match core.policy.policy.halts {
-            Halts::Shared => "",
-            Halts::Separate => "set halts = \"shared\" in the policy and ",
-        };
-        Advice::hint("the lift of one site does not reach another, so ")
-            .words(preparation)
-            .words("run this at ")
-            .value(&core.gateway)
-            .words(": ")
-            .line(&lift_anywhere(halt))
-    } else {
-        Advice::hint(
-            "compare their clocks; then give the halt again in its region, and lift it there if it is over",
-        )
+/// Returns the way to end a halt that a site has kept from another site, which no longer shows it.
+pub(super) fn advice_if_kept(
+    evidence: &Evidence,
+    core: &Snapshot,
+    halt: &OrderView,
+) -> Option<Advice> {
+    let cores = || evidence.reports().map(|report| &report.core);
+    let holds_at_issuer = cores()
+        .filter(|other| other.region == halt.region)
+        .flat_map(|issuer| &issuer.orders)
+        .any(|view| view.holds && view.order.stop == halt.order.stop && view.id() == halt.id());
+    if holds_at_issuer
+        || !halt.order.stop.is_halt()
+        || !core.spokes.separates(&core.region, &halt.region)
+    {
+        return None;
     }
+    let cause =
+        Advice::hint("the lift of one site does not reach another; once the reason is gone, ");
+    Some(match core.policy.policy.halts {
+        Halts::Shared => {
+            cause.words("run this at ").value(&core.gateway).words(": ").line(&lift_anywhere(halt))
+        }
+        // That lift would need shared halts, which weaken the policy.
+        Halts::Separate => {
+            let mut followed: BTreeSet<_> = match &core.policy.policy.follow_halts {
+                Follow::Regions(followed) => followed.iter().collect(),
+                Follow::DataCentres | Follow::Any => {
+                    cores().flat_map(data_centres).filter(|region| !core.is_site(region)).collect()
+                }
+            };
+            followed.remove(&halt.region);
+            let mut advice = cause.words("set follow_halts = [");
+            for (index, region) in followed.into_iter().enumerate() {
+                let opening = if index == 0 { "\"" } else { ", \"" };
+                advice = advice.words(opening).value(region).words("\"");
+            }
+            advice
+                .words("] in the policy of ")
+                .value(&core.region)
+                .words("; keep that setting, and add each new data centre to it")
+        }
+    })
+}
+
+/// Returns the regions that a gateway knows as data centres, and has not shut out.
+fn data_centres(core: &Snapshot) -> impl Iterator<Item = &RegionId> {
+    let shut_out = &core.policy.policy.shut_out;
+    let centres = core.regions.iter().filter(|view| !view.spoke).map(|view| &view.region);
+    centres.filter(|region| !core.spokes.contains(region) && !shut_out.contains(*region))
 }
 
 impl Known<'_> {
@@ -164,11 +193,8 @@ pub fn advice_for_hub(core: &Snapshot) -> Option<String> {
     if core.spokes.is_empty() || core.spokes.contains(&core.region) {
         return None;
     }
-    let policy = &core.policy.policy;
-    let centres = core.regions.iter().filter(|view| !view.spoke).map(|view| &view.region);
-    let centres = centres
-        .filter(|region| !core.spokes.contains(region) && !policy.shut_out.contains(*region));
-    match &policy.follow_halts {
+    let centres = data_centres(core);
+    match &core.policy.policy.follow_halts {
         Follow::DataCentres => None,
         Follow::Any => {
             let quoted: Vec<_> = centres.map(|region| format!("\"{region}\"")).collect();

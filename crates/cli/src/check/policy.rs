@@ -1,17 +1,15 @@
 //! Checks of the gateways' configurations and policies, and of whether the regions' settings fit
 //! together.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_admin::{Report, Settings};
 use antiphon_core::{DropReason, GatewayId, Order, OrderView, RegionId, policy::Direction};
 
 use super::{
     Advice, Check, Cure, Evidence, Finding, Outcome, Test, collectives, coverage,
-    dialling::Dialling, evidence::RECENT, losses, never_linked::NeverLinked, refused,
+    dialling::Dialling, evidence::RECENT, halts::advice_if_kept, losses, never_linked::NeverLinked,
+    refused,
 };
 use crate::{output::human, resource::halts, suggest::did_you_mean};
 
@@ -481,30 +479,32 @@ fn no_dialler(evidence: &Evidence) -> Outcome {
 /// Reports each order once, with the regions where it is in force, because every gateway knows all
 /// orders.
 fn orders(evidence: &Evidence) -> Outcome {
-    let mut held: BTreeMap<(String, &str), (&OrderView, Duration, BTreeSet<&str>)> =
-        BTreeMap::new();
+    let mut held: BTreeMap<(String, &str), (&OrderView, &Report, BTreeSet<&str>)> = BTreeMap::new();
     for report in evidence.reports() {
         let orders = report.core.orders.iter().filter(|view| view.holds && view.order.is_stop);
         for view in orders.filter(|view| halts::stops_messages(view)) {
             let key = (view.order.stop.to_string(), view.region.as_str());
-            let known = held.entry(key).or_insert((view, report.at, BTreeSet::new()));
+            let known = held.entry(key).or_insert((view, report, BTreeSet::new()));
             known.2.insert(report.core.region.as_str());
         }
     }
-    let findings = held.iter().map(|((what, region), (view, at, places))| {
+    let findings = held.iter().map(|((what, region), (view, report, places))| {
+        let at = report.at;
         let Order { by, reason, made, until, .. } = &view.order;
         let since = human::span(at.saturating_sub(*made));
         let left = if view.order.is_forever() {
             "until it is lifted".to_owned()
         } else {
-            format!("for another {}", human::span(until.saturating_sub(*at)))
+            format!("for another {}", human::span(until.saturating_sub(at)))
         };
         let places = human::list(places);
         let what = format!("{what}: halted in {places} {since} ago by {by} of region {region}");
         let because = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
         let finding = Finding::warning(format!("{what}{because}, {left}"));
-        let lift = Advice::run_line(halts::lift(view), " ", "in ").value(region);
-        finding.next(lift.words(", once the reason is gone"))
+        finding.next(advice_if_kept(evidence, &report.core, view).unwrap_or_else(|| {
+            let lift = Advice::run_line(halts::lift(view), " ", "in ").value(region);
+            lift.words(", once the reason is gone")
+        }))
     });
     let is_known = evidence.reports().any(|report| !report.core.is_uncompared);
     let good = if is_known { "nothing is halted" } else { "" };

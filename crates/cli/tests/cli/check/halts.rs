@@ -2,7 +2,7 @@
 
 use antiphon_admin::{Fault, Severity};
 use antiphon_core::{
-    EndedOrders, Lift, OrderId, OrderView, Snapshot, Stop,
+    Lift, OrderView, Snapshot, Stop,
     policy::{Follow, Halts},
 };
 
@@ -139,39 +139,58 @@ fn halt_of_a_site_that_another_site_lacks_is_no_difference() {
     }
 }
 
-/// Returns the advice if only the site `ap` applies a halt of the site `us`, and all other gateways
-/// know a later lift of `us` that ends these orders.
-fn advice_for_kept_halt(lifted: &[OrderId], halts: Halts) -> String {
-    let mut lift = OrderView { holds: false, ..halt_of_us() };
-    lift.order.is_stop = false;
-    lift.order.made += Duration::from_secs(60);
-    let orders = lifted.iter().cloned().collect();
-    lift.order.ends = Some(EndedOrders { orders, kept: lift.order.until });
+/// Returns the advice of a check if the site `ap` applies a halt of the site `us`, whereas all other
+/// gateways report it as `elsewhere`.
+fn advice_for_kept_halt(code: &str, elsewhere: &OrderView, halts: Halts, at_ap: &Follow) -> String {
     let mut evidence = good::evidence();
     for core in evidence.asked.iter_mut().map(|asked| &mut asked.report.core) {
         core.spokes.regions.extend(["us", "ap"].map(|site| site.parse().unwrap()));
         core.policy.policy.halts = halts;
-        core.orders.push(if core.region.as_str() == "ap" { halt_of_us() } else { lift.clone() });
+        if core.region.as_str() == "ap" {
+            core.policy.policy.follow_halts = at_ap.clone();
+            core.orders.push(halt_of_us());
+        } else {
+            core.orders.push(elsewhere.clone());
+        }
     }
     let answers = check::run(&evidence);
-    let [finding] = &answer_of(&answers, "RUNT-030").outcome.findings[..] else { panic!() };
+    let [finding] = &answer_of(&answers, code).outcome.findings[..] else { panic!() };
     finding.next.as_ref().unwrap().to_string()
 }
 
-#[test]
-fn halt_that_a_site_keeps_after_another_site_has_lifted_it_is_to_be_lifted_there() {
-    let next = advice_for_kept_halt(&[halt_of_us().id()], Halts::Shared);
-    assert!(next.contains("so run this at ap"), "{next}");
-    assert!(next.ends_with("antiphon resume --collective mcollective --issued-by us"), "{next}");
-
-    let next = advice_for_kept_halt(&[halt_of_us().id()], Halts::Separate);
-    assert!(next.contains(r#"set halts = "shared" in the policy and run this at ap"#), "{next}");
+/// Returns the lift of [`halt_of_us`]. A report does not say which orders a lift ends.
+fn lift_of_us() -> OrderView {
+    let mut lift = OrderView { holds: false, ..halt_of_us() };
+    lift.order.is_stop = false;
+    lift.order.made += Duration::from_secs(60);
+    lift
 }
 
 #[test]
-fn halt_that_its_site_has_lost_but_not_lifted_is_to_be_given_again() {
-    let next = advice_for_kept_halt(&[], Halts::Shared);
-    assert!(next.contains("give the halt again"), "{next}");
+fn halt_that_a_site_keeps_from_another_site_is_to_be_lifted_where_it_is_kept() {
+    for elsewhere in [lift_of_us(), OrderView { holds: false, ..halt_of_us() }] {
+        for code in ["RUNT-030", "POLI-015"] {
+            let next = advice_for_kept_halt(code, &elsewhere, Halts::Shared, &Follow::DataCentres);
+            assert!(next.contains("once the reason is gone, run this at ap"), "{code}: {next}");
+            assert!(next.ends_with("resume --collective mcollective --issued-by us"), "{next}");
+        }
+    }
+}
+
+#[test]
+fn site_with_separate_halts_is_to_stop_following_the_site_whose_halt_it_keeps() {
+    let list = Follow::Regions(["dc2", "dc3", "us"].map(|region| region.parse().unwrap()).into());
+    for (followed, remaining) in [(Follow::DataCentres, r#"["eu"]"#), (list, r#"["dc2", "dc3"]"#)] {
+        let next = advice_for_kept_halt("RUNT-030", &lift_of_us(), Halts::Separate, &followed);
+        let advice = format!("set follow_halts = {remaining} in the policy of ap; keep");
+        assert!(next.contains(&advice), "{next}");
+    }
+}
+
+#[test]
+fn halt_that_still_holds_at_its_own_site_is_to_be_lifted_there_first() {
+    let next = advice_for_kept_halt("POLI-015", &halt_of_us(), Halts::Shared, &Follow::DataCentres);
+    assert!(next.starts_with("antiphon resume --collective mcollective in us"), "{next}");
 }
 
 #[test]
